@@ -19,6 +19,8 @@ export interface ClientErrorDetails {
   readonly watchResponse?: WatchResponse;
   /** Whether the request surely did not reach a server. */
   readonly isUnsent?: boolean;
+  /** @internal Whether an established connection has failed, so that a new one may succeed. */
+  readonly isDropped?: boolean;
   /** The refusal, if the message is not the server's exact text. */
   readonly refusal?: RefusalName;
 }
@@ -34,6 +36,8 @@ export class ClientError extends Error {
   readonly compactRevision: number | undefined;
   readonly watchResponse: WatchResponse | undefined;
   readonly isUnsent: boolean;
+  /** @internal */
+  readonly isDropped: boolean;
   /**
    * Why the server refused the request, such as "compacted" or "leaseNotFound"; undefined if it
    * failed in another way. Unlike `code`, this distinguishes errors that share a gRPC status.
@@ -47,6 +51,7 @@ export class ClientError extends Error {
     this.compactRevision = details.compactRevision;
     this.watchResponse = details.watchResponse;
     this.isUnsent = details.isUnsent ?? false;
+    this.isDropped = details.isDropped ?? false;
     this.refusal = details.refusal ?? apiErrorName(message);
   }
 }
@@ -86,7 +91,8 @@ const OPENSSL = /[0-9A-F]+:error:[0-9A-F]+:SSL routines:[^:]*:([^:]*):[^\n]*\n?/
 export function unconnectedError(cause: unknown): ClientError {
   const reason = messageOf(cause).replace(OPENSSL, "tls: $1");
   const text = `No connection established. Last error: ${reason}`;
-  return statusError(Status.UNAVAILABLE, text, { cause, isUnsent: true });
+  const isDropped = cause instanceof ClientError && cause.isDropped;
+  return statusError(Status.UNAVAILABLE, text, { cause, isUnsent: true, isDropped });
 }
 
 const SILENT_TEXT = "No connection established: no endpoint answers";

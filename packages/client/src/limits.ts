@@ -27,6 +27,16 @@ export const limits = {
    * 5,000 unsent frames, and a call may have two: its headers and its reset.
    */
   openCallsMax: 1_000,
+  /**
+   * A connection is also replaced after this many cancelled calls. With its open calls, that keeps it
+   * below those 5,000 frames. nghttp2 1.71 also ends a session after 10,000 header blocks for streams
+   * that were reset, and each late response has two.
+   */
+  resetsPerConnectionMax: 1_000,
+  /** A connection that was idle for this long is checked at its next call; as in HikariCP. */
+  idleCheckMs: 500,
+  /** How much longer that check may take than the connection's dial did. Own figure. */
+  idleCheckTimeoutMs: 500,
   /** A connection is replaced after this many calls, before HTTP/2's stream ids run out at 2^30. */
   callsPerConnectionMax: 1_000_000_000,
   /** How long an endpoint or address may take to connect before the next is dialed; RFC 8305. */

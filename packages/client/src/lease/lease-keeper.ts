@@ -44,7 +44,9 @@ interface Kept {
   patienceMs: number;
   hadResponse: boolean;
   /** When to stop trying, as long as the lease's remaining time is unknown. */
-  readonly dialDeadlineMs: number;
+  dialDeadlineMs: number;
+  /** How often that time may begin anew: once for each endpoint's old connection. */
+  dropsLeft: number;
 }
 
 /**
@@ -106,6 +108,7 @@ export class LeaseKeeper {
       patienceMs: limits.firstRenewalMs,
       hadResponse: false,
       dialDeadlineMs: nowMs + this.#transport.dialTimeoutMs,
+      dropsLeft: this.#transport.endpointCount,
     };
     this.#kept.set(id, kept);
     // Without a stream this only begins the wait for the response.
@@ -204,6 +207,9 @@ export class LeaseKeeper {
     const isRefused = isFinal && !TRANSIENT_CODES.has(error.code);
     for (const kept of [...this.#kept.values()]) {
       const now = this.#transport.clock.nowMs();
+      if (error.isDropped && kept.dropsLeft-- > 0) {
+        kept.dialDeadlineMs = now + this.#transport.dialTimeoutMs;
+      }
       const isLate = kept.expiresMs === Number.POSITIVE_INFINITY && now >= kept.dialDeadlineMs;
       const isSuspect = isOfOne && asked.has(kept.id);
       if (isSuspect) this.#suspects.add(kept.id);

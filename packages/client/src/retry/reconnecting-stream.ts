@@ -38,6 +38,8 @@ export class ReconnectingStream<Request, Response> {
   #stream: GrpcCall<Request, Response> | undefined;
   /** The stream that broke last; the next one goes to another endpoint. */
   #failed: object | undefined;
+  /** The stream whose connection is being checked. */
+  #checked: object | undefined;
   #isOpening = false;
   #reopenTimer: Timer | undefined;
   #failures = 0;
@@ -77,10 +79,26 @@ export class ReconnectingStream<Request, Response> {
     this.#stream?.write(request);
   }
 
-  /** Replaces a silent stream with one at another endpoint, if there is another. */
+  /**
+   * Replaces a silent stream with one at another endpoint. If there is no other, it does so only if
+   * the connection is dead, since a slow server would have to begin again.
+   */
   leaveSilent(): void {
-    if (this.#stream === undefined || !this.#transport.hasSeveralEndpoints) return;
-    this.#transport.wasSilent(this.#stream);
+    const stream = this.#stream;
+    if (stream === undefined || stream === this.#checked) return;
+    if (this.#transport.hasSeveralEndpoints) {
+      this.#transport.wasSilent(stream);
+      this.#replace();
+      return;
+    }
+    this.#checked = stream;
+    this.#transport.checkConnection(stream, (isDropped) => {
+      this.#checked = undefined;
+      if (isDropped && stream === this.#stream) this.#replace();
+    });
+  }
+
+  #replace(): void {
     this.#drop();
     void this.open();
   }

@@ -91,7 +91,7 @@ export function isRefusedStream(error: ClientError): boolean {
 /** The connection has ended during the call, so the request may have had its effect. */
 export function droppedError(cause?: Error): ClientError {
   const text = cause !== undefined && "syscall" in cause ? cause.message : "Connection dropped";
-  return statusError(Status.UNAVAILABLE, text, { cause });
+  return statusError(Status.UNAVAILABLE, text, { cause, isDropped: true });
 }
 
 const TIMEOUT_UNITS = [

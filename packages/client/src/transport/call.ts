@@ -18,6 +18,8 @@ export interface Call {
   hasFailed?: boolean;
   /** Failed attempts that may have reached a server. Others are retried until the deadline. */
   failedTries: number;
+  /** Attempts that have failed with an established connection. */
+  drops: number;
   /** It has passed the `RetryThrottle`, so it was refused like the calls that wait there. */
   hasWaited?: boolean;
   /** The channel of its latest attempt. */

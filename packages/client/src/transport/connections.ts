@@ -153,8 +153,9 @@ export class Connections {
     }
     silence.pauseMs = Math.min(2 * silence.pauseMs, limits.silentPauseMsMax);
     silence.untilMs = nowMs + silence.pauseMs;
-    probe(channel, () => {
-      silence.hasPassedProbe = true;
+    // A refusal counts as alive: a proxy may not know the method.
+    probe(channel, (error) => {
+      if (error?.code !== "DEADLINE_EXCEEDED" && !error?.isDropped) silence.hasPassedProbe = true;
     });
     return false;
   }
@@ -179,17 +180,8 @@ const HEALTH_CHECK: Method<Uint8Array, Buffer> = {
   deserialize: (bytes) => bytes,
 };
 
-/**
- * Checks that a member is alive, so that no user call has to find out by waiting at a frozen one.
- * @param onAlive also called for a refusal: a proxy may not know the method
- */
-function probe(channel: Channel, onAlive: () => void): void {
-  channel.call(HEALTH_CHECK, {
-    message: new Uint8Array(0),
-    metadata: {},
-    deadlineMs: nodeClock.nowMs() + limits.probeTimeoutMs,
-    onStatus(error) {
-      if (error?.code !== "DEADLINE_EXCEEDED") onAlive();
-    },
-  });
+/** Checks that a member is alive, so that no user call has to find out by waiting at a frozen one. */
+export function probe(channel: Channel, onStatus: (error: ClientError | undefined) => void): void {
+  const deadlineMs = nodeClock.nowMs() + limits.probeTimeoutMs;
+  channel.call(HEALTH_CHECK, { message: new Uint8Array(0), metadata: {}, deadlineMs, onStatus });
 }

@@ -415,6 +415,26 @@ describe("a connection", () => {
     await expect.poll(() => sessions.map(({ destroyed }) => destroyed)).toEqual([true, false]);
   });
 
+  test("is replaced before cancelled calls trip nghttp2's limits, and finishes its calls", async () => {
+    setLimits({ resetsPerConnectionMax: 10 });
+    const first = Promise.withResolvers<ServerHttp2Stream>();
+    const handle: Handler = (stream, nth) =>
+      nth === 1 ? first.resolve(stream) : respond(stream, 0);
+    const { kv, sessions } = await serve(handle);
+    await kv.put("a", "b");
+    const write = kv.put("a", "b");
+    const cancelled = Array.from({ length: 3_000 }, () => {
+      const stop = new AbortController();
+      const call = kv.put("a", "b", { signal: stop.signal });
+      stop.abort();
+      return call;
+    });
+    await Promise.allSettled(cancelled);
+    await kv.put("a", "b");
+    respond(await first.promise, 0);
+    expect([(await write).header.revision, sessions.length]).toEqual([6, 2]);
+  });
+
   test("is closed when it has been idle, and made again for the next call", async () => {
     setLimits({ keepaliveTimeMs: 10, idleMs: 10 });
     const { kv, sessions } = await serve(respond);

@@ -17,6 +17,8 @@ import { encode, type Method } from "./method.js";
 export interface GrpcCallOptions {
   /** The call's only request, encoded. Without one, the owner sends requests with `write`. */
   readonly message?: Uint8Array;
+  /** Whether it is sent again if its connection fails, as a read is. */
+  readonly isRepeatable?: boolean | undefined;
   readonly metadata: Metadata;
   /** On the machine's monotonic clock. */
   readonly deadlineMs?: number | undefined;

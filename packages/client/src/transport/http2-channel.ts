@@ -27,6 +27,9 @@ import type { Method } from "./method.js";
  *
  * Calls wait while it is dialing, and while its connection has no free stream. While it has failed,
  * they fail at once with the dial's error.
+ *
+ * A write that is sent into a dead connection can't be repeated. So after a connection has been idle,
+ * all calls but reads wait for one round trip, which shows that it still works.
  */
 export class Http2Channel implements Channel {
   readonly #endpoint: Endpoint;
@@ -73,9 +76,10 @@ export class Http2Channel implements Channel {
   connect(): Exclude<ChannelState, "idle"> {
     const { state } = this;
     if (state !== "idle") return state;
+    const startMs = nodeClock.nowMs();
     const attempt = new Dial(this.#endpoint.address, {
       credentials: this.#credentials,
-      onConnected: (dialed) => this.#connected(dialed),
+      onConnected: (dialed) => this.#connected(dialed, nodeClock.nowMs() - startMs),
       onFailed: (error) => {
         const doubledMs = Math.max(limits.reopenWaitMs, 2 * (this.#failure?.backoffMs ?? 0));
         this.#failed(() => unconnectedError(error), Math.min(doubledMs, limits.redialWaitMsMax));
@@ -95,7 +99,8 @@ export class Http2Channel implements Channel {
   ): GrpcCall<Request, Response> {
     const call = new GrpcCall(method, options, this.#messageLimits);
     const state = this.connect();
-    if (state === "ready" && this.#mayStart(call)) call.start(this.#latest!);
+    if (state === "ready") this.#latest!.checkIfIdle();
+    if (state === "ready" && this.#mayStart(call, options)) call.start(this.#latest!);
     else if (state === "ready" || state === "dialing") call.waitIn(this.#queue);
     else call.fail(state === "closed" ? closedError() : this.#failure!.errorOf());
     return call;
@@ -119,7 +124,7 @@ export class Http2Channel implements Channel {
     for (const connection of this.#connections) connection.close(closedError);
   }
 
-  #connected(dialed: Dialed): void {
+  #connected(dialed: Dialed, dialMs: number): void {
     this.#endDial();
     this.#failure = undefined;
     const keepaliveMs = this.#keepaliveMs;
@@ -127,12 +132,14 @@ export class Http2Channel implements Channel {
     const ownName = tls === "never" ? undefined : (this.#options.tls?.serverName ?? serverName);
     const connection = new Http2Connection(dialed, {
       authority: ownName || ("path" in this.#endpoint.address ? "localhost" : target),
+      dialMs,
       keepaliveMs,
       keepaliveTimeoutMs: this.#options.keepaliveTimeoutMs ?? limits.keepaliveTimeoutMs,
       onTooManyPings: () => {
         this.#keepaliveMs = Math.max(this.#keepaliveMs, 2 * keepaliveMs);
       },
       onChange: () => this.#serveQueueSoon(),
+      onChecked: () => this.#startWaiting(),
       onClosed: () => {
         this.#connections.delete(connection);
         this.#serveQueueSoon();
@@ -140,12 +147,20 @@ export class Http2Channel implements Channel {
     });
     this.#latest = connection;
     this.#connections.add(connection);
-    for (const call of this.#queue) if (call.isBidirectional) call.start(connection);
+    this.#startWaiting();
+  }
+
+  #startWaiting(): void {
+    const connection = this.#latest!;
+    for (const call of this.#queue) {
+      if (call.isBidirectional && connection.isUsable) call.start(connection);
+    }
     this.#serveQueue();
   }
 
   /** A renewal must not wait behind a burst of calls, or its lease would expire. */
-  #mayStart({ isBidirectional }: QueuedCall): boolean {
+  #mayStart({ isBidirectional }: QueuedCall, { isRepeatable }: GrpcCallOptions): boolean {
+    if (this.#latest!.isBeingChecked && !isRepeatable) return false;
     return isBidirectional || (this.#queue.size === 0 && this.#latest!.hasFreeStream);
   }
 
@@ -164,7 +179,7 @@ export class Http2Channel implements Channel {
     for (const call of this.#queue) {
       if (this.#dial !== undefined) return;
       if (connection.isUsable) {
-        if (!connection.hasFreeStream) return;
+        if (connection.isBeingChecked || !connection.hasFreeStream) return;
         call.start(connection);
       } else if (connection.isRetired) this.connect();
       // Its server may be gone, so the call goes back to the transport, which picks an endpoint.

@@ -21,10 +21,14 @@ export interface Http2ConnectionOptions {
   /** The ping interval. */
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
+  /** How long the dial took. */
+  readonly dialMs: number;
   /** The server has complained, as it does of pings below its `--grpc-keepalive-min-time`. */
   readonly onTooManyPings: () => void;
-  /** A call has ended, or the server has sent settings or a GOAWAY. */
+  /** A call has ended, a check has failed, or the server has sent settings or a GOAWAY. */
   readonly onChange: () => void;
+  /** The server has passed the check of `checkIfIdle`. */
+  readonly onChecked: () => void;
   readonly onClosed: () => void;
 }
 
@@ -39,6 +43,14 @@ export class Http2Connection implements Carrier, StreamConnection {
   readonly #calls = new Set<StreamOwner>();
   #streamsMax: number;
   #callsLeft: number = limits.callsPerConnectionMax;
+  #resetsLeft: number = limits.resetsPerConnectionMax;
+  /** Those of `#calls` that are not bidirectional. A watch alone leaves a connection idle. */
+  #requestCount = 0;
+  /** When the server last ended a call or passed a check, on the machine's monotonic clock. */
+  #heardMs = nodeClock.nowMs();
+  /** Runs during a check. */
+  #checkTimer: Timer | undefined;
+  #hasFailedCheck = false;
   /** Waits for the next ping, for its acknowledgement, or for the end of an idle connection. */
   #timer: Timer;
   /** The time for a ping has passed while the connection had no call. */
@@ -69,12 +81,20 @@ export class Http2Connection implements Carrier, StreamConnection {
 
   /** Whether it takes new calls. After a GOAWAY it only finishes those that it has. */
   get isUsable(): boolean {
-    return this.#callsLeft > 0 && !this.#session.closed && !this.isBroken;
+    return !this.#isUsedUp && !this.#hasFailedCheck && !this.#session.closed && !this.isBroken;
   }
 
   /** Whether it takes no more calls although its server is well, as when a proxy reloads. */
   get isRetired(): boolean {
-    return this.#callsLeft === 0 || this.#goawayCode === constants.NGHTTP2_NO_ERROR;
+    return this.#isUsedUp || this.#goawayCode === constants.NGHTTP2_NO_ERROR;
+  }
+
+  get #isUsedUp(): boolean {
+    return this.#callsLeft <= 0 || this.#resetsLeft <= 0;
+  }
+
+  get isBeingChecked(): boolean {
+    return this.#checkTimer !== undefined;
   }
 
   get isBroken(): boolean {
@@ -91,6 +111,32 @@ export class Http2Connection implements Carrier, StreamConnection {
     return this.#calls.size < this.#streamsMax;
   }
 
+  /**
+   * Begins to check an idle connection, which a firewall may have forgotten. If it stays silent, it
+   * takes no more calls, and fails those that have begun meanwhile. Its watches and renewals stay,
+   * since the server may only be slow.
+   */
+  checkIfIdle(): void {
+    if (this.#requestCount > 0 || this.isBeingChecked) return;
+    if (nodeClock.nowMs() - this.#heardMs < limits.idleCheckMs) return;
+    const timeoutMs = this.#options.dialMs + limits.idleCheckTimeoutMs;
+    this.#checkTimer = startSilenceTimer(nodeClock, timeoutMs, () => {
+      this.#checkTimer = undefined;
+      this.#hasFailedCheck = true;
+      this.#options.onChange();
+      for (const call of this.#calls) if (!call.isBidirectional) call.fail(droppedError());
+      if (this.#calls.size === 0) this.close(droppedError);
+    });
+    // Servers limit pings, but must acknowledge settings as well.
+    this.#session.settings({}, (error) => {
+      if (error || !this.isBeingChecked) return;
+      this.#checkTimer?.clear();
+      this.#checkTimer = undefined;
+      this.#heardMs = nodeClock.nowMs();
+      this.#options.onChecked();
+    });
+  }
+
   /** If the stream can't be opened, the call fails unsent. */
   open(call: StreamOwner): CallStream | undefined {
     let stream: ClientHttp2Stream;
@@ -101,13 +147,25 @@ export class Http2Connection implements Carrier, StreamConnection {
       return undefined;
     }
     this.#callsLeft--;
+    if (!call.isBidirectional) this.#requestCount++;
     if (this.#calls.add(call).size === 1) this.#socket.ref();
     if (this.#isPingDue) this.#ping();
     return new Http2Stream(call, stream, this);
   }
 
-  release(call: StreamOwner): void {
+  finished(call: StreamOwner): void {
+    this.#heardMs = nodeClock.nowMs();
+    this.#release(call);
+  }
+
+  cancelled(call: StreamOwner): void {
+    if (!this.isBroken) this.#resetsLeft--;
+    this.#release(call);
+  }
+
+  #release(call: StreamOwner): void {
     if (!this.#calls.delete(call)) return;
+    if (!call.isBidirectional) this.#requestCount--;
     this.#options.onChange();
     if (this.#calls.size > 0) return;
     this.#socket.unref();
@@ -119,6 +177,8 @@ export class Http2Connection implements Carrier, StreamConnection {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#timer.clear();
+    this.#checkTimer?.clear();
+    this.#checkTimer = undefined;
     for (const call of this.#calls) call.fail(errorOf());
     this.#options.onClosed();
     // This may run within a callback of nghttp2, where destroying the session is not safe.

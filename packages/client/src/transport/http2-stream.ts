@@ -9,8 +9,10 @@ import type { CallStream, StreamOwner } from "./carrier.js";
 export interface StreamConnection {
   readonly goawayCode: number | undefined;
   readonly isBroken: boolean;
-  /** The call has ended. */
-  release(call: StreamOwner): void;
+  /** The server has ended the call. */
+  finished(call: StreamOwner): void;
+  /** The client has ended the call, and resets its stream. */
+  cancelled(call: StreamOwner): void;
 }
 
 /**
@@ -68,7 +70,7 @@ export class Http2Stream implements CallStream {
 
   reset(): void {
     const stream = this.#stream;
-    this.#connection.release(this.#call);
+    this.#connection.cancelled(this.#call);
     if (stream.destroyed) return;
     stream.close(constants.NGHTTP2_CANCEL);
     // Node keeps a closed stream that has unread or unsent data. This may run within a callback of
@@ -118,7 +120,7 @@ export class Http2Stream implements CallStream {
     } else if (code === Status.OK && this.#reader?.isEmpty === false) {
       call.fail(statusError(Status.INTERNAL, "the response has ended within a message"));
     } else {
-      this.#connection.release(call);
+      this.#connection.finished(call);
       // The server may respond before it has all requests. The stream would then stay open.
       if (stream.writableFinished) stream.resume();
       else this.reset();

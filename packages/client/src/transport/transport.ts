@@ -31,7 +31,7 @@ import type { Call } from "./call.js";
 import { isRefusedStream } from "./call-status.js";
 import type { Metadata } from "./carrier.js";
 import type { Channel } from "./channel.js";
-import { Connections, type Use } from "./connections.js";
+import { Connections, probe, type Use } from "./connections.js";
 import type { GrpcCall } from "./grpc-call.js";
 import { encode, type Method } from "./method.js";
 import { unlessAborted } from "./unless-aborted.js";
@@ -88,6 +88,10 @@ export class Transport {
     return this.#isClosed;
   }
 
+  get endpointCount(): number {
+    return this.#connections.count;
+  }
+
   get hasSeveralEndpoints(): boolean {
     return this.#connections.count > 1;
   }
@@ -122,8 +126,8 @@ export class Transport {
         const metadata = isPlain ? call.metadata : await this.#metadata(call);
         token = metadata.token;
         retrySafety = safety;
-        if (hasHedging) return await this.#hedged(method, { message, metadata, call });
-        return await this.#attempt(method, { message, metadata, call });
+        const sent = { message, metadata, call, safety };
+        return await (hasHedging ? this.#hedged(method, sent) : this.#attempt(method, sent));
       } catch (cause) {
         if (call.signal?.aborted) throw canceledError(call.signal.reason);
         if (this.#isClosed) throw closedError();
@@ -190,7 +194,7 @@ export class Transport {
         }
         const isTransient = mayRetry(error, "read") || this.isForAnother(error);
         const mayWait = this.#hasChoice(call) || (error.isUnsent && call.deadlineMs !== undefined);
-        if (!isTransient || !mayWait) throw error;
+        if (!isTransient || !(mayWait || error.isDropped)) throw error;
         await this.#beforeRetry(call, error, attempt);
       }
     }
@@ -207,7 +211,7 @@ export class Transport {
   ): AsyncGenerator<Response, void, undefined> {
     const metadata = await this.#metadata(call);
     const channel = await this.#channel(call, "stream");
-    yield* allResponses(this.#start(method, { message, metadata, call }, channel));
+    yield* allResponses(this.#start(method, { message, metadata, call, safety: "read" }, channel));
   }
 
   /**
@@ -248,6 +252,11 @@ export class Transport {
     if (channel !== undefined) this.#connections.wasSilent(channel);
   }
 
+  /** Finds out whether the connection of a stream of `bidiStream` is dead. */
+  checkConnection(stream: object, onDone: (isDropped: boolean) => void): void {
+    probe(this.#channelOf.get(stream)!, (error) => onDone(error?.isDropped === true));
+  }
+
   /** The next request or stream of the client's user gets a new token. */
   forgetToken(): void {
     this.#authenticator.forget();
@@ -283,6 +292,7 @@ export class Transport {
       dialDeadlineMs: now + this.dialTimeoutMs,
       attemptStartMs: now,
       failedTries: 0,
+      drops: 0,
     };
   }
 
@@ -293,7 +303,7 @@ export class Transport {
     const token = await this.#authenticator.token(
       // The login inherits the call's demand for a leader, so a partitioned member refuses at once.
       (method, request) =>
-        this.#hedged(method, { message: encode(method, request), metadata, call }),
+        this.#hedged(method, { message: encode(method, request), metadata, call, safety: "read" }),
       (promise) => unlessAborted(promise, call, this.clock),
     );
     return token === undefined ? metadata : { ...metadata, token: checked("token", token) };
@@ -325,7 +335,7 @@ export class Transport {
   /** @throws ClientError */
   #start<Request, Response>(
     method: Method<Request, Response>,
-    { message, metadata, call }: Attempt,
+    { message, metadata, call, safety }: Attempt,
     channel: Channel,
   ): GrpcCall<Request, Response> {
     const { signal, attemptDeadlineMs: deadlineMs } = call;
@@ -333,7 +343,8 @@ export class Transport {
     // The caller may have aborted during the wait for a token, a connection or another attempt.
     if (signal?.aborted) throw canceledError(signal.reason);
     const onStatus = (error: ClientError | undefined) => this.#note(channel, error, call);
-    return channel.call(method, { message, metadata, deadlineMs, signal, onStatus });
+    const isRepeatable = safety === "read";
+    return channel.call(method, { message, isRepeatable, metadata, deadlineMs, signal, onStatus });
   }
 
   /** Updates the endpoint's health and the retry throttle from a call's final status. */
@@ -351,11 +362,15 @@ export class Transport {
     const isCounted = !error.isUnsent && call.deadlineMs !== Number.POSITIVE_INFINITY;
     if (isCounted && ++call.failedTries >= limits.attemptsMax) throw error;
     const now = this.clock.nowMs();
-    extendRetries(call, error, now - call.attemptStartMs);
     const { count } = this.#connections;
+    // An endpoint's old connection says nothing about a new one, so it costs the call no time.
+    const isExcused = error.isDropped && call.drops++ < count;
+    if (isExcused) call.dialDeadlineMs += now - call.attemptStartMs;
+    else extendRetries(call, error, now - call.attemptStartMs);
     const rounds = call.endpoint === undefined ? attempt / count : attempt;
     // Every endpoint gets one attempt, however long the others took.
-    if (call.deadlineMs === undefined && now >= call.dialDeadlineMs && rounds >= 1) throw error;
+    const isLate = call.deadlineMs === undefined && now >= call.dialDeadlineMs;
+    if (isLate && rounds >= 1 && !isExcused) throw error;
     call.attemptStartMs = now;
     if (!Number.isInteger(rounds)) return;
     const untilMs = call.deadlineMs ?? call.dialDeadlineMs;
@@ -374,7 +389,7 @@ export class Transport {
 
 /**
  * The time for retries begins with a call's first failure, since the call may have waited long
- * behind others or on a dead connection. A proxy may refuse a queued stream at each new connection,
+ * behind others. A proxy may refuse a queued stream at each new connection,
  * so those waits never count. A silent dial has used the time up.
  */
 function extendRetries(call: Call, error: ClientError, attemptMs: number): void {
@@ -388,6 +403,7 @@ interface Attempt {
   readonly message: Uint8Array;
   readonly metadata: Metadata;
   readonly call: Call;
+  readonly safety: Safety;
 }
 
 /** The response of a unary call. @throws ClientError */
