@@ -12,6 +12,7 @@ import { type MainRevision, TimeBudget } from "@kvorum/base";
 import { RecordReader } from "./cache/record-reader.js";
 import { type Compaction, Compactor } from "./compaction/compactor.js";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./compaction/hasher.js";
+import { type HistorySizes, measureHistory } from "./compaction/history-sizes.js";
 import { EventReader } from "./events/event-reader.js";
 import { readIndexedEvents } from "./events/indexed-events.js";
 import { type KeyVersions, type KeyVersionsQuery, readKeyVersions } from "./events/key-versions.js";
@@ -339,6 +340,11 @@ export class Store implements WatchSource {
     // A generation of the write buffer has a slot for each revision from its first to its last.
     state.records.sealNow();
     return compaction;
+  }
+
+  /** What compactions can free, from the index and in time slices. None may run meanwhile. */
+  measureHistory(reader: RangeReader): Promise<HistorySizes> {
+    return measureHistory(this.#state, reader);
   }
 
   get isCompacting(): boolean {

@@ -26,6 +26,8 @@ interface KeySizesQuery {
   /** Ascending and disjoint. */
   readonly ranges: readonly KeyRange[];
   readonly visitor: KeySizesVisitor;
+  /** Gets the size of each past record, and the first revision at which a compaction deletes it. */
+  readonly onPast?: (from: MainRevision, bytes: number) => void;
 }
 
 /** See `Store.visitKeySizes`. */
@@ -93,6 +95,8 @@ class KeySizesScan implements SteppedRead<MainRevision> {
       if (cursor.main > this.#at) break;
       main = cursor.main;
       const bytes = this.#state.records.sizes.of(main, cursor.sub);
+      if (sizes.liveBytes > 0) this.#query.onPast?.(main, sizes.liveBytes);
+      if (cursor.isTombstone) this.#query.onPast?.(main + 1, bytes);
       sizes.historyBytes += sizes.liveBytes + (cursor.isTombstone ? bytes : 0);
       sizes.liveBytes = cursor.isTombstone ? 0 : bytes;
       sizes.revisions++;
