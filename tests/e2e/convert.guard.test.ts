@@ -98,10 +98,12 @@ test("a killed member with its own --wal-dir goes through every engine and back"
 
 test("an alarm survives", async () => {
   const { dataDir } = await filled("lmdb");
-  await withMember({ dataDir, flags: { "quota-backend-bytes": 1 } }, (client) =>
+  const flags = { "quota-backend-bytes": 1, "auto-compaction-retention": 0 };
+  await withMember({ dataDir, flags }, (client) =>
     expect(client.kv.put("k", "v")).rejects.toThrow("space exceeded"),
   );
-  expect(await withMember({ dataDir, backend: "leveldb" }, stateOf)).toMatchObject({ alarms: 1 });
+  const converted = await withMember({ dataDir, flags, backend: "leveldb" }, stateOf);
+  expect(converted).toMatchObject({ alarms: 1 });
 });
 
 test("a directory keeps its engine and settings, and other settings convert nothing", async () => {

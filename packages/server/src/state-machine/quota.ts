@@ -8,6 +8,8 @@ import { type etcdserverpb, limits } from "@kvorum/api";
 export class Quota {
   /** The effective quota. Below 0, not 0, when the quota is off, since alerts divide by it. */
   readonly quotaBytes: number;
+  /** The cost of the last request that was not allowed. */
+  refusedBytes = 0;
   readonly #sizeBytes: () => number;
 
   /** @param configuredBytes --quota-backend-bytes: 0 is the default of 2 GiB, below 0 is off */
@@ -19,9 +21,17 @@ export class Quota {
   /** Whether a request of this cost may be made; one without cost always may. */
   allows(costBytes: number): boolean {
     if (costBytes === 0 || this.quotaBytes < 0) return true;
-    return this.#sizeBytes() + costBytes < this.quotaBytes;
+    if (this.#sizeBytes() + costBytes < this.quotaBytes) return true;
+    this.refusedBytes = costBytes;
+    return false;
   }
 }
+
+/**
+ * Marks the alarm entries that a member proposes because of its quota. etcd ignores the user of an
+ * alarm entry, and no real user has the auth revision 0.
+ */
+export const QUOTA_USER = { username: "kvorum-quota", revision: 0 } as const;
 
 /** A put's cost against the quota, in bytes. */
 export function putCost(request: etcdserverpb.PutRequest): number {

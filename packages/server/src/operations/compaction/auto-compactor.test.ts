@@ -28,7 +28,7 @@ function begin(auto: AutoCompactorOptions["auto"]): AutoCompactor {
     auto,
     clock,
     logger: recordingLogger((level, message) => lines.push(`${level} ${message}`)),
-    isLeader: () => isLeader,
+    mayCompact: () => isLeader,
     currentRevision: () => revision,
     compact: async (to) => {
       compactions.push(`${clock.nowMs() / MINUTE_MS} min: ${to}`);
@@ -129,7 +129,7 @@ test("while one compaction hangs no other begins, and a stopped one begins none"
     auto: { mode: "revision", retentionRevisions: 1 },
     clock,
     logger: recordingLogger(() => {}),
-    isLeader: () => true,
+    mayCompact: () => true,
     currentRevision: () => ++revision + 10,
     compact: () => {
       hanging++;

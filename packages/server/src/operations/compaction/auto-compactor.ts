@@ -7,11 +7,13 @@ import { RevisionSchedule } from "./revision-schedule.js";
 import type { CompactionSchedule } from "./schedule.js";
 
 export interface AutoCompactorOptions {
-  readonly auto: Exclude<AutoCompaction, { readonly mode: "off" | "space" }>;
+  readonly auto:
+    | Exclude<AutoCompaction, { readonly mode: "off" | "space" }>
+    | { readonly mode: "space"; readonly schedule: CompactionSchedule };
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Compactions happen on the leader alone; the others only watch the revisions go by. */
-  readonly isLeader: () => boolean;
+  /** While this is false, the member only watches the revisions go by. */
+  readonly mayCompact: () => boolean;
   readonly currentRevision: () => MainRevision;
   /** An ordinary compaction through the log. @throws ApiError */
   readonly compact: (revision: MainRevision) => Promise<void>;
@@ -30,10 +32,12 @@ export class AutoCompactor {
   constructor(options: AutoCompactorOptions) {
     this.#options = options;
     const { auto, clock, currentRevision } = options;
-    this.#schedule =
-      auto.mode === "periodic"
-        ? new PeriodicSchedule({ auto, nowMs: clock.nowMs(), revision: currentRevision() })
-        : new RevisionSchedule(auto);
+    if (auto.mode === "space") this.#schedule = auto.schedule;
+    else if (auto.mode === "revision") this.#schedule = new RevisionSchedule(auto);
+    else {
+      const begun = { auto, nowMs: clock.nowMs(), revision: currentRevision() };
+      this.#schedule = new PeriodicSchedule(begun);
+    }
     this.#timer = clock.every(this.#schedule.lookEveryMs, () => this.#look());
   }
 
@@ -44,8 +48,8 @@ export class AutoCompactor {
   #look(): void {
     // One that hangs (no quorum, say) stops the rest: no further samples, no second proposal.
     if (this.#isCompacting) return;
-    const { clock, currentRevision, isLeader } = this.#options;
-    const due = isLeader() ? this.#schedule.due(clock.nowMs(), currentRevision()) : undefined;
+    const { clock, currentRevision, mayCompact } = this.#options;
+    const due = mayCompact() ? this.#schedule.due(clock.nowMs(), currentRevision()) : undefined;
     if (due === undefined) {
       this.#schedule.sample(currentRevision());
       return;
@@ -57,7 +61,9 @@ export class AutoCompactor {
     });
   }
 
-  async #compact(revision: MainRevision): Promise<void> {
+  async #compact(due: MainRevision | Promise<MainRevision | undefined>): Promise<void> {
+    const revision = await due;
+    if (revision === undefined) return;
     const { auto, clock, logger, compact } = this.#options;
     const fields = { revision, ...this.#schedule.fields };
     const startMs = clock.nowMs();

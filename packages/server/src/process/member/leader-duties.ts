@@ -101,11 +101,14 @@ function wireAutoCompactor(options: LeaderDutiesOptions): AutoCompactor | undefi
     auto,
     clock,
     logger,
-    isLeader: () => consensus.node.isLeader,
+    mayCompact: () => consensus.node.isLeader,
     currentRevision: () => opened.store.currentRevision,
-    compact: async (revision: MainRevision) => {
-      const request = etcdserverpb.CompactionRequest.encode({ revision, physical: false }).finish();
-      await proposeOnce(consensus.proposer, ProposalField.compaction, request);
-    },
+    compact: (revision) => proposeCompaction(consensus, revision),
   });
+}
+
+/** Resolves when the compaction has begun on this member. @throws ApiError */
+export async function proposeCompaction(consensus: Consensus, revision: MainRevision) {
+  const request = etcdserverpb.CompactionRequest.encode({ revision, physical: false }).finish();
+  await proposeOnce(consensus.proposer, ProposalField.compaction, request);
 }

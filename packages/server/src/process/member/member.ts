@@ -46,12 +46,12 @@ import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
 import { Leadership } from "./leadership.js";
 import { MemberLog } from "./member-log.js";
 import { statusFacts } from "./member-status.js";
-import { NoSpaceAlarm } from "./no-space-alarm.js";
 import { StoreMaintenance } from "./store-maintenance.js";
 import { WatchTokens } from "./watch-tokens.js";
 import { type HistoryParts, wireHistory } from "./wire-history.js";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.js";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.js";
+import { type SpaceParts, wireSpace } from "./wire-space.js";
 
 /**
  * A running member: the composition root. Both data paths are wired here and nowhere else.
@@ -90,7 +90,7 @@ export class Member {
   readonly #received: ReceivedStores;
   readonly #history: HistoryParts;
   readonly #peers: PeerLink;
-  readonly #noSpace: NoSpaceAlarm;
+  readonly #space: SpaceParts;
   readonly #duties: LeaderDuties;
   readonly #snapshots: SnapshotParts;
   readonly #openStreams: OpenStreams;
@@ -158,7 +158,8 @@ export class Member {
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
     this.watchTokens = new WatchTokens(parts, this.consensus.reads);
     this.#leases = new LeaseAuthority(parts, this.consensus);
-    this.#noSpace = new NoSpaceAlarm(this.consensus.proposer, this.id);
+    const { consensus, quota, maintenance } = this;
+    this.#space = wireSpace(parts, { consensus, quota, maintenance, peers: this.#peers });
     this.#applyStats = new ApplyMetrics(options, this.#log);
     this.applyLoop = this.#wireApplyLoop();
     this.#membership = wireMembership({
@@ -171,7 +172,6 @@ export class Member {
       storageVersion: () => this.maintenance.storageVersion(),
       setStorageVersion: (version) => this.maintenance.setStorageVersion(version),
     });
-    const { consensus } = this;
     this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
     this.#duties = wireLeaderDuties({
       id: this.id,
@@ -293,6 +293,7 @@ export class Member {
     if (this.#parts.forcedIndex > disk.position.index) await this.#parts.opened.buffered.flush();
     this.#reminder.clear();
     this.revisionTimes.start();
+    this.#space.start();
     this.#log.published(requestTimeoutMs);
     await this.#scrub.scrubber.start();
   }
@@ -315,6 +316,7 @@ export class Member {
     downgrades.stop();
     changes.stop();
     this.#duties.stop();
+    this.#space.stop();
     this.maintenance.stop();
     this.#openStreams.stop();
     this.#scrub.repairExit.stop();
@@ -362,6 +364,7 @@ export class Member {
         history: () => this.#parts.history.build(),
         corruption: () => this.corruption,
       }),
+      capacityBytes: () => this.#space.gauge.read().capacityBytes,
       received: this.#received,
       guard: this.#history.guard,
       membership: () => this.#membership.membership,
@@ -440,7 +443,7 @@ export class Member {
       quota: this.quota,
       log: this.#log,
       maintenance: this.maintenance,
-      onQuotaExceeded: () => this.#noSpace.raise(),
+      onQuotaExceeded: () => this.#space.alarm.raise(),
     });
     return new ApplyLoop({
       clock: options.clock,
@@ -508,7 +511,7 @@ export class Member {
       defragment: () => this.maintenance.defragment(),
       moveLeader: (target) => this.#transfer.moveTo(target),
       snapshots: this.maintenance,
-      onQuotaExceeded: (refuse) => this.#noSpace.raise(refuse),
+      onQuotaExceeded: (refuse) => this.#space.alarm.raise(refuse),
       hook: this.requests,
       openStreams: this.#openStreams,
       passwords: this.#passwords,

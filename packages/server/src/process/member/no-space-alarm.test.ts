@@ -1,17 +1,63 @@
+import { apiError, etcdserverpb } from "@kvorum/api";
 import { expect, test, vi } from "vitest";
+import type { ReadOwner } from "../../replication/consensus/read-index.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.js";
+import { QUOTA_USER } from "../../state-machine/quota.js";
+import { Alarms } from "../../state-machine/store/alarms.js";
 import { NoSpaceAlarm } from "./no-space-alarm.js";
 
+const { AlarmRequest, AlarmRequest_AlarmAction: Action, AlarmType } = etcdserverpb;
+const NOSPACE = { memberID: 1n, alarm: AlarmType.NOSPACE };
+
+function open() {
+  const proposed: { action: number; owner: ProposalOwner; user: unknown }[] = [];
+  const propose = (_field: number, bytes: Uint8Array, owner: ProposalOwner, user: unknown) =>
+    proposed.push({ action: AlarmRequest.decode(bytes).action, owner, user });
+  const readers: ReadOwner[] = [];
+  const consensus = { proposer: { propose }, reads: { wait: readers.push.bind(readers) } };
+  const alarms = new Alarms();
+  const options = { id: 1n, opened: { alarms }, logger: recordingLogger() };
+  return { alarm: new NoSpaceAlarm(consensus as never, options), alarms, proposed, readers };
+}
+
 test("writes above the quota share one proposal, and are refused once the alarm is raised", () => {
-  const proposed: ProposalOwner[] = [];
-  const propose = (_field: number, _bytes: Uint8Array, owner: ProposalOwner) =>
-    proposed.push(owner);
-  const alarm = new NoSpaceAlarm({ propose } as never, 1n);
+  const { alarm, proposed } = open();
   const refuse = vi.fn();
   alarm.raise(refuse);
   alarm.raise(refuse);
-  expect(proposed).toHaveLength(1);
+  expect(proposed).toMatchObject([{ action: Action.ACTIVATE, user: QUOTA_USER }]);
   expect(refuse).not.toHaveBeenCalled();
-  proposed[0]!.applied({ kind: "none" });
+  proposed[0]!.owner.applied({ kind: "none" });
   expect(refuse).toHaveBeenCalledTimes(2);
+});
+
+test("a member catches up before it ends its alarm, which an operator may have raised too", async () => {
+  const { alarm, alarms, proposed, readers } = open();
+  alarms.activate(NOSPACE, { isAutomatic: true });
+  const failing = alarm.end();
+  readers[0]!.failed(apiError("timeout"));
+  await failing;
+  const ending = Promise.all([alarm.end(), alarm.end()]);
+  expect(readers).toHaveLength(2);
+  alarms.activate(NOSPACE);
+  readers[1]!.ready();
+  await ending;
+  expect(proposed).toEqual([]);
+});
+
+test("an operator's alarm that has overtaken the member's proposal is raised again", async () => {
+  const { alarm, alarms, proposed, readers } = open();
+  alarms.activate(NOSPACE, { isAutomatic: true });
+  const ending = alarm.end();
+  readers[0]!.ready();
+  await Promise.resolve();
+  proposed[0]!.owner.applied({ kind: "alarm", alarms: [NOSPACE], wasAutomatic: false });
+  await Promise.resolve();
+  expect(proposed).toMatchObject([
+    { action: Action.DEACTIVATE },
+    { action: Action.ACTIVATE, user: undefined },
+  ]);
+  proposed[1]!.owner.applied({ kind: "alarm", alarms: [NOSPACE] });
+  await ending;
 });

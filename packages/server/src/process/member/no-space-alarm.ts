@@ -1,21 +1,37 @@
 import { etcdserverpb, ProposalField } from "@kvorum/api";
-import type { MemberId } from "@kvorum/base";
-import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
+import { type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import { proposeOnce } from "../../replication/consensus/proposals/propose-once.js";
+import type { Logger } from "../../shared/observe/logger.js";
+import { QUOTA_USER } from "../../state-machine/quota.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
 
-const { AlarmRequest, AlarmRequest_AlarmAction, AlarmType } = etcdserverpb;
+const { AlarmRequest, AlarmRequest_AlarmAction: Action, AlarmType } = etcdserverpb;
 
-/** Raises NOSPACE for this member through the Raft log, one proposal at a time. */
+interface NoSpaceAlarmOptions {
+  readonly id: MemberId;
+  readonly opened: Pick<OpenedStore, "alarms">;
+  readonly logger: Logger;
+}
+
+/** Raises and ends NOSPACE for this member through the Raft log, one proposal at a time. */
 export class NoSpaceAlarm {
-  readonly #proposer: Proposer;
-  readonly #request: Uint8Array;
+  readonly #consensus: Pick<Consensus, "proposer" | "reads">;
+  readonly #options: NoSpaceAlarmOptions;
+  readonly #alarm: etcdserverpb.AlarmMember;
   /** Callbacks that wait for the pending proposal; undefined if none is pending. */
   #waiting: (() => void)[] | undefined;
+  #isEnding = false;
 
-  constructor(proposer: Proposer, memberID: MemberId) {
-    this.#proposer = proposer;
-    const alarm = AlarmType.NOSPACE;
-    const action = AlarmRequest_AlarmAction.ACTIVATE;
-    this.#request = AlarmRequest.encode({ action, memberID, alarm }).finish();
+  constructor(consensus: Pick<Consensus, "proposer" | "reads">, options: NoSpaceAlarmOptions) {
+    this.#consensus = consensus;
+    this.#options = options;
+    this.#alarm = { memberID: options.id, alarm: AlarmType.NOSPACE };
+  }
+
+  /** Whether the alarm is raised for this member, and no operator has raised it too. */
+  get isOwn(): boolean {
+    return this.#options.opened.alarms.isAutomatic(this.#alarm);
   }
 
   /**
@@ -34,10 +50,43 @@ export class NoSpaceAlarm {
     };
     try {
       const owner = { applied: done, failed: done, endsWithTerm: true };
-      this.#proposer.propose(ProposalField.alarm, this.#request, owner);
+      const request = this.#request(Action.ACTIVATE);
+      this.#consensus.proposer.propose(ProposalField.alarm, request, owner, QUOTA_USER);
     } catch {
       // Stopping or overloaded: the next write over the quota raises it again.
       done();
     }
+  }
+
+  /**
+   * Call while the store has enough space. Ends the alarm if it is the member's own.
+   * @throws InvariantError; any other failure is logged
+   */
+  async end(): Promise<void> {
+    if (this.#isEnding || !this.isOwn) return;
+    const { proposer, reads } = this.#consensus;
+    const { logger } = this.#options;
+    const propose = (action: etcdserverpb.AlarmRequest_AlarmAction) =>
+      proposeOnce(proposer, ProposalField.alarm, this.#request(action));
+    this.#isEnding = true;
+    try {
+      await new Promise<void>((ready, failed) => reads.wait({ ready, failed, isProbe: true }));
+      if (!this.isOwn) return;
+      const ended = await propose(Action.DEACTIVATE);
+      if (ended.kind !== "alarm" || ended.alarms.length === 0) return;
+      // An operator may have raised it just before. The entry can't have a condition for that,
+      // since etcd members would not apply the condition.
+      if (!ended.wasAutomatic) await propose(Action.ACTIVATE);
+      else logger.info("the store has space again, so this member has ended its alarm NOSPACE");
+    } catch (error) {
+      rethrowInvariant(error);
+      logger.warn("failed to end the alarm NOSPACE", { error: messageOf(error) });
+    } finally {
+      this.#isEnding = false;
+    }
+  }
+
+  #request(action: etcdserverpb.AlarmRequest_AlarmAction): Uint8Array {
+    return AlarmRequest.encode({ ...this.#alarm, action }).finish();
   }
 }

@@ -52,13 +52,14 @@ export class StoreMaintenance {
   /**
    * Frees unused space; requests are served meanwhile if the engine allows it. Calls made during a
    * run share the next run, since the current one may have begun before their compaction.
+   * @param isUrgent true while it should not yield to requests
    * @throws BackendError of the engine; ApiError "stopped"
    */
-  defragment(): Promise<void> {
+  defragment(isUrgent = (): boolean => false): Promise<void> {
     if (this.#next !== undefined) return this.#next;
     const begin = (): Promise<void> => {
       this.#next = undefined;
-      this.#running = this.#defragment().finally(() => {
+      this.#running = this.#defragment(isUrgent).finally(() => {
         this.#running = undefined;
         this.#progress = undefined;
       });
@@ -70,7 +71,7 @@ export class StoreMaintenance {
     return this.#next;
   }
 
-  async #defragment(): Promise<void> {
+  async #defragment(isUrgent: () => boolean): Promise<void> {
     const { clock, logger, metrics } = this.#options.member;
     const startMs = clock.nowMs();
     logger.info("starting defragment");
@@ -79,7 +80,7 @@ export class StoreMaintenance {
       await this.#options.opened.backend.defragment((progress) => {
         this.#refuseWhenStopping();
         this.#progress = progress;
-      }, this.#urgencyRule());
+      }, this.#urgencyRule(isUrgent));
     } catch (error) {
       this.#options.onScanError?.(error);
       this.#refuseWhenStopping();
@@ -94,11 +95,11 @@ export class StoreMaintenance {
    * When to skip throttling: it helps nobody in an idle store, and under NOSPACE it prolongs the
    * refusal of writes.
    */
-  #urgencyRule(): () => boolean {
+  #urgencyRule(isUrgent: () => boolean): () => boolean {
     const { member, opened } = this.#options;
     const requests = () => this.#requests();
     const isBusy = watchRequests({ clock: member.clock, requests }, BUSY_MS);
-    return () => !isBusy() || opened.alarms.has(etcdserverpb.AlarmType.NOSPACE);
+    return () => !isBusy() || isUrgent() || opened.alarms.has(etcdserverpb.AlarmType.NOSPACE);
   }
 
   /** A count that changes with each request to the store. */

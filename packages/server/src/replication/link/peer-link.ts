@@ -39,6 +39,8 @@ export interface PeerLinkOptions extends Omit<PeerResponderOptions, "consensus" 
   readonly received: ReceivedStores;
   readonly guard: HistoryGuard;
   readonly donor: Donor;
+  /** See `PeerHost.capacityBytes`. */
+  readonly capacityBytes: () => number;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
   /** The others say that this member was removed for good. */
@@ -97,6 +99,7 @@ export class PeerLink implements Peers {
         receiveStore: (message, store) => this.#snapshots.receiveStore(message, store),
         dropSnapshot: (message) => this.#snapshots.drop(message),
         donate: (request, coding) => this.#donor.respond(request, coding),
+        capacityBytes: options.capacityBytes,
         onRemoved,
         members: () => responder().members(),
         promote: (other, token) => responder().promote(other, token),
@@ -162,6 +165,12 @@ export class PeerLink implements Peers {
     const kept = this.#kept;
     const versions = await this.#ask(member.id, (at) => peerClient.getVersion({ ...at, kept }));
     return versions?.server;
+  }
+
+  /** See `PeerClient.getCapacity`; undefined if the member does not respond. */
+  capacityOf(id: MemberId): Promise<number | "untold" | undefined> {
+    const { peerClient } = this.#options.member;
+    return this.#ask(id, (at) => peerClient.getCapacity({ ...at, kept: this.#kept }));
   }
 
   async promoteAtLeader(

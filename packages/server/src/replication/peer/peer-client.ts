@@ -141,6 +141,21 @@ export class PeerClient {
     return { server: String(etcdserver), cluster: String(etcdcluster), storage: String(storage) };
   }
 
+  /** As `PeerHost.capacityBytes`; "untold" if the member lacks this endpoint, as etcd does. */
+  async getCapacity(target: Target): Promise<number | "untold"> {
+    const request = { path: "/members/capacity", method: "GET", headers: {} } as const;
+    const response = await this.#call(target, request);
+    if (response.status === 404) return "untold";
+    if (response.status !== 200) throw refused(response);
+    const { bytes } = parseObject(response.body);
+    return typeof bytes === "number" && bytes > 0 ? bytes : Infinity;
+  }
+
+  /** @param target at a client URL */
+  async getMetrics(target: Target): Promise<string> {
+    return (await this.#get(target, "/metrics")).body.toString("utf8");
+  }
+
   async getDowngradeEnabled(target: Target): Promise<boolean> {
     const { body } = await this.#get(target, "/downgrade/enabled");
     const text = body.toString("utf8");

@@ -35,6 +35,8 @@ export interface PeerHost extends PeerQueries {
   dropSnapshot(message: Message): void;
   /** Responds to a member that repairs its store, and begins to send this one if it is ordered. */
   donate(request: RepairRequest, coding: Coding): DonorResponse;
+  /** How many bytes of records fit into this member's quota; infinity while it is far from it. */
+  capacityBytes(): number;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
   onRemoved(): void;
 }

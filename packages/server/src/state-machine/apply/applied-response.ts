@@ -15,6 +15,11 @@ export type AppliedResponse =
       readonly firstKeys: readonly string[];
     }
   | { readonly kind: "leaseCheckpoint" }
-  | { readonly kind: "alarm"; readonly alarms: readonly etcdserverpb.AlarmMember[] }
+  | {
+      readonly kind: "alarm";
+      readonly alarms: readonly etcdserverpb.AlarmMember[];
+      /** Only for a deactivation. */
+      readonly wasAutomatic?: boolean;
+    }
   | AuthApplied
   | { readonly kind: "none" };

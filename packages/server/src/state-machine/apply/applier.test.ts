@@ -183,8 +183,8 @@ describe("alarms", () => {
     expect(list()).toEqual({ kind: "alarm", alarms: [noSpace] });
     expect(list(AlarmType.CORRUPT)).toEqual({ kind: "alarm", alarms: [] });
     const disarm = alarm(Action.DEACTIVATE, AlarmType.NOSPACE);
-    expect(applier.apply(disarm)).toEqual({ kind: "alarm", alarms: [noSpace] });
-    expect(applier.apply(disarm)).toEqual({ kind: "alarm", alarms: [] });
+    expect(applier.apply(disarm)).toMatchObject({ wasAutomatic: false, alarms: [noSpace] });
+    expect(applier.apply(disarm)).toMatchObject({ kind: "alarm", alarms: [] });
   });
 
   test("are in the store", async () => {

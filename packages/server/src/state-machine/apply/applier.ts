@@ -15,7 +15,7 @@ import type { Logger } from "../../shared/observe/logger.js";
 import { AuthApplier, refuse } from "../auth/auth-applier.js";
 import type { AuthInfo } from "../auth/auth-info.js";
 import { RequestRefusals } from "../auth/request-refusals.js";
-import { putCost, type Quota, txnCost } from "../quota.js";
+import { putCost, QUOTA_USER, type Quota, txnCost } from "../quota.js";
 import type { OpenedStore } from "../store/open-store.js";
 import type { AppliedResponse } from "./applied-response.js";
 import { revisionBumpOf } from "./revision-bump.js";
@@ -150,7 +150,7 @@ export class Applier {
       }
       return { kind: "leaseCheckpoint" };
     }
-    if (request.alarm !== undefined) return this.#alarm(request.alarm);
+    if (request.alarm !== undefined) return this.#alarm(request.alarm, who);
     if (request.clusterVersionSet !== undefined) {
       const previous = cluster.version;
       cluster.setVersion(request.clusterVersionSet.ver);
@@ -196,16 +196,18 @@ export class Applier {
     };
   }
 
-  #alarm(request: etcdserverpb.AlarmRequest): AppliedResponse {
+  #alarm(request: etcdserverpb.AlarmRequest, who: AuthInfo): AppliedResponse {
     const { alarms } = this.#options.opened;
     const alarm = { memberID: request.memberID, alarm: request.alarm };
+    const isAutomatic = who.username === QUOTA_USER.username && who.revision === 0;
+    const wasAutomatic = alarms.isAutomatic(alarm);
     switch (request.action) {
       case AlarmAction.GET:
         return { kind: "alarm", alarms: alarms.list(request.alarm) };
       case AlarmAction.ACTIVATE:
-        return { kind: "alarm", alarms: alarms.activate(alarm) };
+        return { kind: "alarm", alarms: alarms.activate(alarm, { isAutomatic }) };
       case AlarmAction.DEACTIVATE:
-        return { kind: "alarm", alarms: alarms.deactivate(alarm) };
+        return { kind: "alarm", alarms: alarms.deactivate(alarm), wasAutomatic };
       default:
         return { kind: "alarm", alarms: [] };
     }

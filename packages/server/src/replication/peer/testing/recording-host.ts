@@ -37,6 +37,7 @@ export class RecordingHost implements PeerHost {
     throw new Error("no repair expected");
   };
   version: PeerHost["version"] = () => ({ cluster: "3.7.0", storage: "3.7.0" });
+  capacityBytes: PeerHost["capacityBytes"] = () => Infinity;
 
   step(message: Message): void {
     this.stepped.push(message);

@@ -19,6 +19,7 @@ type QueryHandler = (parts: HandlerParts, exchange: Exchange) => void | Promise<
 const HANDLERS: ReadonlyMap<string, QueryHandler> = new Map<string, QueryHandler>([
   ["/raft/probing", serveProbe],
   ["/members", serveMembers],
+  ["/members/capacity", serveCapacity],
   ["/members/hashkv", serveHashKv],
   [REPAIR_PATH, serveRepairRequest],
   ["/leases", serveLeaseKeepAlive],
@@ -269,6 +270,12 @@ async function serveDowngrade({ local, host }: HandlerParts, exchange: Exchange)
   const result = await host.downgradeEnabled();
   if (result.kind === "known") respond(response, "text/plain", String(result.enabled));
   else respondError(response, 500, `failed linearized read: ${result.reason}`);
+}
+
+/** JSON writes infinity as null. */
+function serveCapacity({ host }: HandlerParts, exchange: Exchange): void {
+  if (refuseMethod(exchange, "GET")) return;
+  respond(exchange.response, "application/json", JSON.stringify({ bytes: host.capacityBytes() }));
 }
 
 function serveVersion({ host }: HandlerParts, exchange: Exchange): void {

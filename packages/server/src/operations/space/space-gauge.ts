@@ -1,0 +1,80 @@
+import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import { spaceLimits } from "./limits.js";
+
+export interface SpaceReading {
+  /** Infinity without a quota. */
+  readonly quotaBytes: number;
+  /** What counts against the quota. */
+  readonly sizeBytes: number;
+  /** An estimate of what a defragmentation would free. */
+  readonly unusedBytes: number;
+  /** How many bytes of records fit into the quota; infinity while the store is far from it. */
+  readonly capacityBytes: number;
+  /** The bytes of records that compactions have deleted since the store was opened. */
+  readonly compactedBytes: number;
+}
+
+/**
+ * Estimates how full the store is, on any engine. Many engines can't tell how much of their files
+ * is in use, and the others count a half-empty page as used. So the gauge notes how many bytes the
+ * engine takes for each byte of the records while nothing is deleted. After a compaction, whatever
+ * exceeds that factor is unused. If the data change so that the factor is too low, the result is
+ * one needless defragmentation, after which it is measured again.
+ */
+export class SpaceGauge {
+  readonly #opened: Pick<OpenedStore, "store" | "buffered">;
+  readonly #quotaBytes: () => number;
+  /** The store that the other fields describe. A leader's snapshot replaces it. */
+  #store: OpenedStore["store"] | undefined;
+  #factor = 0;
+  /** `compactedBytes` when the files last held no deleted records; undefined if that is unknown. */
+  #cleanAtBytes: number | undefined;
+  /** What may have been unused when the factor was measured, so that the factor hides it. */
+  #hiddenBytes = 0;
+
+  constructor(opened: Pick<OpenedStore, "store" | "buffered">, quotaBytes: () => number) {
+    this.#opened = opened;
+    this.#quotaBytes = quotaBytes;
+  }
+
+  read(): SpaceReading {
+    const { store, buffered } = this.#opened;
+    if (store !== this.#store) {
+      this.#store = store;
+      this.#factor = spaceLimits.overheadFactorMax;
+      this.#cleanAtBytes = store.compactRevision < 0 ? 0 : undefined;
+      this.#hiddenBytes = 0;
+    }
+    const quotaBytes = this.#quotaBytes();
+    const { sizeBytes, sizeInUseBytes } = buffered.stat();
+    const compactedBytes = buffered.sizes.removed().bytes;
+    const isClean = compactedBytes === this.#cleanAtBytes;
+    const { heldBytes } = buffered.sizes;
+    const factor = sizeInUseBytes / Math.max(1, heldBytes - buffered.bufferedBytes);
+    this.#factor = Math.min(factor, isClean ? spaceLimits.overheadFactorMax : this.#factor);
+    const usedBytes = Math.min(sizeInUseBytes, isClean ? Infinity : this.#factor * heldBytes);
+    const assumedBytes =
+      this.#cleanAtBytes === undefined ? spaceLimits.unknownShare * sizeBytes : this.#hiddenBytes;
+    const isMeasurable = sizeBytes >= spaceLimits.measurableShare * quotaBytes;
+    return {
+      quotaBytes,
+      sizeBytes,
+      unusedBytes: Math.max(sizeBytes - usedBytes, assumedBytes),
+      capacityBytes: isMeasurable ? quotaBytes / this.#factor : Infinity,
+      compactedBytes,
+    };
+  }
+
+  /** Runs a defragmentation, and then measures the engine's overhead anew. */
+  async measureAfter(defragment: () => Promise<void>): Promise<void> {
+    const { store, buffered } = this.#opened;
+    await store.compactionsDone();
+    const beforeBytes = buffered.sizes.removed().bytes;
+    await defragment();
+    if (store !== this.#opened.store) return;
+    this.#cleanAtBytes = beforeBytes;
+    // The files may still hold what was compacted meanwhile.
+    this.#hiddenBytes = this.#factor * (buffered.sizes.removed().bytes - beforeBytes);
+    this.#factor = spaceLimits.overheadFactorMax;
+  }
+}

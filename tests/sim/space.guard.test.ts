@@ -1,0 +1,251 @@
+import { etcdserverpb as pb } from "@kvorum/api";
+import { BackendError, type Engine } from "@kvorum/backends";
+import { createPrng } from "@kvorum/base";
+import { describe, expect, test } from "vitest";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.js";
+import { NO_METADATA } from "../../packages/server/src/operations/diagnostics/v2-calls.js";
+import { createInnerPeer } from "../../packages/server/src/shared/http/inner-peer.js";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
+import { SimulatedMember } from "../support/simulated-member.js";
+
+const QUOTA_BYTES = 400_000;
+const VALUE = Buffer.alloc(4_000);
+const REFUSED = "database space exceeded";
+const CALLER = { metadata: NO_METADATA, peer: createInnerPeer("test") };
+const { ACTIVATE } = pb.AlarmRequest_AlarmAction;
+
+/** A whole member on an engine that appends to a file, and can't tell how much of it is in use. */
+class AppendingMember {
+  readonly machine: SimulatedMember;
+  readonly lines: string[] = [];
+  defragmentations = 0;
+  disk: "sound" | "full" | "hanging" = "sound";
+  #fileBytes = 0;
+  readonly #options: Partial<MemberOptions>;
+
+  /** @param factor the engine's bytes for each byte of the records */
+  constructor(mode: "space" | "off", { factor = 1, quotaBytes = QUOTA_BYTES } = {}) {
+    const engineOf = () => this.#engine(factor);
+    this.#options = {
+      quotaBytes,
+      autoCompaction: { mode },
+      logger: recordingLogger((_level, message) => this.lines.push(message)),
+      walSegmentBytes: 1 << 20,
+      snapshotCountEntries: 10_000,
+      get engine() {
+        return engineOf();
+      },
+    };
+    this.machine = new SimulatedMember(createPrng(1), this.#options);
+  }
+
+  get store() {
+    return this.machine.member.store.store;
+  }
+
+  get alarms(): number {
+    return this.machine.member.store.alarms.list().length;
+  }
+
+  get compactions(): number {
+    return this.lines.filter((line) => line === "starting auto space compaction").length;
+  }
+
+  async start(): Promise<this> {
+    await this.machine.start();
+    return this;
+  }
+
+  /** Kills the member, and starts it again. */
+  async restart(changed: Partial<MemberOptions> = {}): Promise<void> {
+    this.machine.crash("drop");
+    Object.assign(this.#options, changed);
+    await this.machine.start();
+  }
+
+  wait(seconds: number): Promise<void> {
+    return this.machine.clock.run(1_000 * seconds);
+  }
+
+  /** Writes a hundredth of the quota, twenty times a second. */
+  put(key: string, value = VALUE): Promise<void> {
+    const request = pb.PutRequest.fromPartial({ key: Buffer.from(key), value });
+    return this.#ask("KV/Put", pb.PutRequest.encode(request).finish());
+  }
+
+  async putMany(count: number, keyOf: (i: number) => string): Promise<void> {
+    for (let i = 0; i < count; i++) await this.put(keyOf(i));
+  }
+
+  async fill(): Promise<void> {
+    await expect(this.putMany(1_000, (i) => `live/${i % 10}/${i}`)).rejects.toThrow(REFUSED);
+  }
+
+  /** Deletes a fifth of the keys of `fill`. */
+  deleteSome(): Promise<void> {
+    const range = { key: Buffer.from("live/0"), rangeEnd: Buffer.from("live/2"), prevKv: false };
+    return this.#ask("KV/DeleteRange", pb.DeleteRangeRequest.encode(range).finish());
+  }
+
+  compact(): Promise<void> {
+    const request = { revision: this.store.currentRevision, physical: false };
+    return this.#ask("KV/Compact", pb.CompactionRequest.encode(request).finish());
+  }
+
+  raiseAsOperator(): Promise<void> {
+    const { id: memberID } = this.machine.member;
+    const request = { action: ACTIVATE, memberID, alarm: pb.AlarmType.NOSPACE };
+    return this.#ask("Maintenance/Alarm", pb.AlarmRequest.encode(request).finish());
+  }
+
+  async #ask(method: string, request: Uint8Array): Promise<void> {
+    const { local } = this.machine.member;
+    const asked = local.ask(CALLER, `/etcdserverpb.${method}`, request, pb.DefragmentResponse);
+    await Promise.allSettled([asked, this.machine.clock.run(50)]);
+    await asked;
+  }
+
+  #engine(factor: number): Engine {
+    const { stores, fileSystem, clock } = this.machine;
+    const engine = stores.engineOf(fileSystem, (apply) => void clock.after(3, apply));
+    const open: Engine["open"] = async (options) => {
+      const backend = await engine.open(options);
+      return {
+        ...backend,
+        commit: async (ops) => {
+          await backend.commit(ops);
+          for (const { bucket, key, value } of ops) {
+            if (bucket === "key") this.#fileBytes += factor * (key.length + (value?.length ?? 0));
+          }
+        },
+        stat: () => ({ sizeBytes: this.#fileBytes, sizeInUseBytes: this.#fileBytes }),
+        defragment: async () => {
+          this.defragmentations++;
+          if (this.disk === "full") throw new BackendError("NO_SPACE", "the disk is full");
+          if (this.disk === "hanging") await new Promise(() => {});
+          this.#fileBytes = factor * backend.stat().sizeBytes;
+        },
+      };
+    };
+    return { ...engine, open };
+  }
+}
+
+describe("mode space", () => {
+  test.each([0.5, 1, 3])(
+    "keeps recent history and refuses nothing, at %d times the bytes",
+    async (factor) => {
+      const member = await new AppendingMember("space", { factor }).start();
+      const fitting = 100 / factor;
+      await member.putMany(fitting / 2, (i) => `k${i % 3}`);
+      expect([member.compactions, member.defragmentations]).toEqual([0, 0]);
+      for (let i = 0; i < 2 * fitting; i++) {
+        await member.put(`k${i % 3}`);
+        const { currentRevision, compactRevision } = member.store;
+        expect(currentRevision - compactRevision).toBeGreaterThan(fitting / 5);
+      }
+      expect(member.compactions).toBeLessThan(12);
+    },
+  );
+
+  test("compacts the history behind live keys that take most of the quota", async () => {
+    const member = await new AppendingMember("space").start();
+    await member.putMany(70, (i) => `live/${i}`);
+    expect(member.compactions).toBe(0);
+    await member.putMany(80, () => "hot");
+    expect(member.alarms).toBe(0);
+  });
+
+  test("leaves a store of live keys alone, and cures it once keys are deleted", async () => {
+    const member = await new AppendingMember("space").start();
+    await member.put("live/9/9");
+    await member.fill();
+    await member.wait(30);
+    expect([member.alarms, member.compactions, member.defragmentations]).toEqual([1, 0, 0]);
+    await expect(member.put("a")).rejects.toThrow(REFUSED);
+    await member.deleteSome();
+    await member.wait(10);
+    expect([member.alarms, member.compactions, member.defragmentations]).toEqual([0, 1, 1]);
+    await member.put("a");
+  });
+});
+
+describe("in another mode", () => {
+  test("no revision is dropped, and the user's compaction ends the alarm, also after a kill", async () => {
+    const member = await new AppendingMember("off", { factor: 0.5 }).start();
+    await member.fill();
+    await member.deleteSome();
+    await member.wait(10);
+    expect([member.alarms, member.store.compactRevision]).toEqual([1, -1]);
+    member.disk = "hanging";
+    await member.compact();
+    await member.wait(1);
+    expect(member.alarms).toBe(1);
+    member.disk = "sound";
+    await member.restart();
+    await member.wait(1);
+    expect([member.alarms, member.defragmentations]).toEqual([0, 2]);
+  });
+
+  test("a full store that was once compacted is defragmented once after a start", async () => {
+    const member = await new AppendingMember("off").start();
+    await member.compact();
+    await member.fill();
+    await member.restart();
+    await member.wait(30);
+    expect([member.alarms, member.defragmentations]).toEqual([1, 1]);
+  });
+
+  test("a failed defragmentation is repeated ever more rarely, until it works", async () => {
+    const member = await new AppendingMember("off").start();
+    await member.fill();
+    member.disk = "full";
+    await member.deleteSome();
+    await member.compact();
+    await member.wait(60);
+    expect([member.alarms, member.defragmentations, member.machine.faults]).toEqual([1, 4, []]);
+    member.disk = "sound";
+    await member.wait(20);
+    expect(member.alarms).toBe(0);
+  });
+
+  test("writes go on while a defragmentation lasts", async () => {
+    const member = await new AppendingMember("off").start();
+    member.disk = "hanging";
+    await member.putMany(70, () => "hot");
+    await member.compact();
+    await member.putMany(20, () => "hot");
+    expect(member.defragmentations).toBe(1);
+  });
+});
+
+describe("the alarm", () => {
+  test.each([2 * QUOTA_BYTES, -1])("ends after a start with the quota %d", async (quotaBytes) => {
+    const member = await new AppendingMember("off").start();
+    await member.fill();
+    await member.restart({ quotaBytes });
+    await member.wait(1);
+    expect(member.alarms).toBe(0);
+  });
+
+  test("stays while the write that it refused would not fit", async () => {
+    const member = await new AppendingMember("off").start();
+    await member.putMany(85, (i) => `live/${i}`);
+    await expect(member.put("large", Buffer.alloc(QUOTA_BYTES / 5))).rejects.toThrow(REFUSED);
+    await member.wait(5);
+    expect(member.alarms).toBe(1);
+  });
+
+  test.each(["before", "after"])("stays if an operator raises it %s the member", async (when) => {
+    const member = await new AppendingMember("space").start();
+    if (when === "after") await member.fill();
+    else await member.putMany(90, (i) => `live/${i % 10}/${i}`);
+    await member.raiseAsOperator();
+    await expect(member.put("large", Buffer.alloc(QUOTA_BYTES / 5))).rejects.toThrow(REFUSED);
+    await member.deleteSome();
+    await member.wait(5);
+    await member.restart({ quotaBytes: -1 });
+    await member.wait(5);
+    expect(member.alarms).toBe(1);
+  });
+});
