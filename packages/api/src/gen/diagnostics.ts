@@ -186,6 +186,11 @@ export interface EngineResponse {
     | undefined;
   /** The engine's name, without its settings. */
   name: string;
+  /**
+   * What follows "?" in --backend. Empty for an engine from a module, since its settings may hold
+   * secrets.
+   */
+  settings: string;
 }
 
 function createBaseUsageRequest(): UsageRequest {
@@ -1671,7 +1676,7 @@ export const EngineRequest: MessageFns<EngineRequest> = {
 };
 
 function createBaseEngineResponse(): EngineResponse {
-  return { header: undefined, name: "" };
+  return { header: undefined, name: "", settings: "" };
 }
 
 export const EngineResponse: MessageFns<EngineResponse> = {
@@ -1681,6 +1686,9 @@ export const EngineResponse: MessageFns<EngineResponse> = {
     }
     if (message.name !== "") {
       writer.uint32(18).string(message.name);
+    }
+    if (message.settings !== "") {
+      writer.uint32(26).string(message.settings);
     }
     return writer;
   },
@@ -1714,6 +1722,14 @@ export const EngineResponse: MessageFns<EngineResponse> = {
             message.name = reader.string();
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.settings = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1735,6 +1751,7 @@ export const EngineResponse: MessageFns<EngineResponse> = {
       ? ResponseHeader.fromPartial(object.header)
       : undefined;
     message.name = object.name ?? "";
+    message.settings = object.settings ?? "";
     return message;
   },
 };

@@ -1,4 +1,5 @@
 import { ApiError, apiError, decodeMessage, kvorumpb } from "@kvorum/api";
+import type { FastEngine } from "@kvorum/backends";
 import { bytesToLatin1, type Clock, Semaphore } from "@kvorum/base";
 import { UsageTally } from "@kvorum/base/keyspace";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
@@ -25,7 +26,7 @@ export interface DiagnosticsServiceOptions {
   readonly reads: ReadIndexQueue;
   readonly times: RevisionTimes;
   readonly traffic: Traffic;
-  readonly engineName: string;
+  readonly engine: Pick<FastEngine, "name" | "settings">;
 }
 
 interface AskedKeyHistory {
@@ -76,8 +77,9 @@ export class DiagnosticsService {
   }
 
   async #engine(call: UnaryCall): Promise<void> {
-    const { responder, engineName: name } = this.#options;
-    const body = kvorumpb.EngineResponse.encode({ header: undefined, name });
+    const { responder, engine } = this.#options;
+    const { name, settings = "" } = engine;
+    const body = kvorumpb.EngineResponse.encode({ header: undefined, name, settings });
     call.respond(responder.withHeader(body.finish()));
   }
 

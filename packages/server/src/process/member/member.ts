@@ -523,7 +523,7 @@ export class Member {
           reads: this.consensus.reads,
           times: this.revisionTimes,
           traffic: this.requests.traffic,
-          engineName: options.engine.name,
+          engine: options.engine,
         }).methods(),
     });
   }
