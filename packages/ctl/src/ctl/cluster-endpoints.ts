@@ -1,3 +1,4 @@
+import type { Member, TlsOptions } from "@kvorum/client";
 import { errorText, failure } from "../cli/ctl-error.js";
 import { flag } from "../cli/flags.js";
 import type { CtlContext } from "./context.js";
@@ -18,13 +19,15 @@ export async function clusterEndpoints(
   const { tls } = await context.clientOptions();
   try {
     const { members } = await cluster.memberList({ timeoutMs: context.timeoutMs });
-    // With TLS, a plain URL stays only for a member without another, so that its refusal is shown.
-    return members.flatMap(({ clientURLs: urls }) =>
-      tls === undefined || urls.every(isPlain) ? urls : urls.filter((url) => !isPlain(url)),
-    );
+    return members.flatMap((member) => clientUrlsOf(member, tls));
   } catch (cause) {
     const text = errorText(cause);
     const what = "failed to fetch endpoints from etcd cluster member list";
     throw failure("error", new Error(`${what}: ${text}`, { cause }));
   }
+}
+
+/** With TLS, a plain URL stays only for a member without another, so that its refusal is shown. */
+export function clientUrlsOf({ clientURLs: urls }: Member, tls: TlsOptions | undefined): string[] {
+  return tls === undefined || urls.every(isPlain) ? urls : urls.filter((url) => !isPlain(url));
 }

@@ -8,6 +8,7 @@ import { role } from "./auth/role.js";
 import { user } from "./auth/user.js";
 import { checkDatascale } from "./check/check-datascale.js";
 import { checkPerf } from "./check/check-perf.js";
+import { checkCluster } from "./check/cluster/check-cluster.js";
 import { downgrade } from "./cluster/downgrade.js";
 import { endpoint } from "./cluster/endpoint.js";
 import { member } from "./cluster/member.js";
@@ -37,7 +38,7 @@ import { watch } from "./watch/watch.js";
 const check: Group<CtlContext> = {
   name: "check",
   summary: "commands for checking properties of the etcd cluster",
-  verbs: [checkPerf, checkDatascale],
+  verbs: [checkCluster, checkPerf, checkDatascale],
 };
 
 const options = offlineVerb({

@@ -1,7 +1,7 @@
-import { goQuote } from "@kvorum/base";
-import type { MemberAddResponse } from "@kvorum/client";
+import { goQuote, hexId } from "@kvorum/base";
+import type { Member, MemberAddResponse } from "@kvorum/client";
 import { badArguments } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
+import { flag, parseInteger } from "../../cli/flags.js";
 import type { Group } from "../../cli/verb.js";
 import { type CtlContext, ctlVerb } from "../context.js";
 import { parseMember } from "../ids.js";
@@ -52,16 +52,36 @@ function settings({ member, members }: MemberAddResponse, name: string, urls: st
 
 const remove = ctlVerb({
   name: "remove",
-  usage: "remove <memberID>",
+  usage: "remove <memberID or name>",
   summary: "Removes a member from the cluster",
   flags: {},
   async run(context, { args }) {
-    const id = onlyMember(args);
+    const [word] = args;
+    if (!word || args.length > 1) throw badArguments("member ID is not provided");
     const { cluster } = await context.client();
-    const response = await cluster.memberRemove(id, { timeoutMs: context.timeoutMs });
+    const { timeoutMs } = context;
+    const id = memberCalled(word, (await cluster.memberList({ timeoutMs })).members);
+    const response = await cluster.memberRemove(id, { timeoutMs });
     context.display.show("memberRemove", { id, response });
   },
 });
+
+/** A member's id wins over a name. An unknown id is left to the server, as etcdctl leaves it. */
+function memberCalled(word: string, members: readonly Member[]): bigint {
+  const id = parseInteger(word, { base: 16, isSigned: false, bits: 64 });
+  const named = members.filter(({ name }) => name === word).map(({ ID }) => ID);
+  const isId = typeof id === "bigint";
+  if (isId && (named.length === 0 || members.some(({ ID }) => ID === id))) return id;
+  if (named.length === 1) return named[0]!;
+  if (named.length > 1) {
+    const ids = named.map(hexId).join(", ");
+    throw badArguments(`${named.length} members are named ${goQuote(word)}: give one of ${ids}`);
+  }
+  const known = members.map(({ ID, name }) => `${hexId(ID)} ${name ? goQuote(name) : "unstarted"}`);
+  throw badArguments(
+    `no member has the name or ID ${goQuote(word)}: there are ${known.join(", ")}`,
+  );
+}
 
 const update = ctlVerb({
   name: "update",

@@ -6,7 +6,7 @@ import type { Rows } from "../../output/rows.js";
 import { drawTable } from "../../output/table.js";
 import type { CtlContext } from "../context.js";
 
-/** How du, history and revert print: as columns, as a table, or as JSON. */
+/** How the verbs that etcdctl lacks print: as columns, as a table, or as JSON. */
 export class Report {
   readonly isJson: boolean;
   readonly #context: CtlContext;
@@ -48,8 +48,13 @@ export class Report {
   }
 
   header({ clusterId, memberId, revision, raftTerm }: ResponseHeader): GoJson {
-    const id = (value: bigint) => (this.#context.flags.hex ? hexId(value) : value);
-    return { cluster_id: id(clusterId), member_id: id(memberId), revision, raft_term: raftTerm };
+    const ids = { cluster_id: this.id(clusterId), member_id: this.id(memberId) };
+    return { ...ids, revision, raft_term: raftTerm };
+  }
+
+  /** A member's or a cluster's id in JSON. */
+  id(value: bigint): GoJson {
+    return this.#context.flags.hex ? hexId(value) : value;
   }
 }
 
@@ -60,4 +65,9 @@ export function timeText(timeMs: number): string | undefined {
 
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? "" : "s"}`;
+}
+
+/** Text from a server, made safe for a terminal. */
+export function escaped(text: string): string {
+  return goQuote(text).slice(1, -1);
 }

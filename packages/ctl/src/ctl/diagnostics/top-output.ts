@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
-import { goQuote, hexId, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
+import { hexId, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
 import { isRemainder, sumCounts, TRAFFIC_COUNTS, type TrafficCounts } from "@kvorum/base/keyspace";
-import { counted, type Report } from "./report.js";
+import { counted, escaped, type Report } from "./report.js";
 import type { MemberTraffic } from "./top-members.js";
 import type { TopList, TrafficSum } from "./top-sum.js";
 
@@ -112,9 +112,4 @@ function clientOf(name: string): { readonly address: string; readonly user: stri
 function nameOf({ name, id, endpoint }: MemberTraffic): string {
   const own = name || (id === undefined ? "" : hexId(id));
   return escaped([own, endpoint].filter(Boolean).join(" at "));
-}
-
-/** Text from a server, made safe for a terminal. */
-function escaped(text: string): string {
-  return goQuote(text).slice(1, -1);
 }

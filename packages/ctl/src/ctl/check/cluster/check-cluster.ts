@@ -1,0 +1,54 @@
+import { goDuration, pause } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
+import { badArguments, CtlError } from "../../../cli/ctl-error.js";
+import { flag } from "../../../cli/flags.js";
+import { type CtlContext, ctlVerb } from "../../context.js";
+import { escaped, Report } from "../../diagnostics/report.js";
+import { compareHashes } from "./compare-hashes.js";
+import { Surveyor } from "./survey.js";
+import { judge, printVerdict, problemsOf, type Verdict, votersOf } from "./verdict.js";
+
+/** Between two checks of --wait. */
+const PAUSE_MS = 500;
+
+export const checkCluster = ctlVerb({
+  name: "cluster",
+  usage: "cluster [--wait DURATION]",
+  summary: "Checks that all voters are up, have caught up, and have the same data",
+  description:
+    "Shows each member's role, engine and lag, and compares the voters' hashes at one revision.\n" +
+    "The exit status is 0 only if all voters are up, have caught up and agree, and no alarm is\n" +
+    "raised. Needs the root role if authentication is on.",
+  flags: { wait: flag.duration("check again until the cluster is sound, for up to this long", 0) },
+  argsUsed: 0,
+  async run(context, { flags }) {
+    const report = new Report(context);
+    if (flags.wait < 0) throw badArguments(`--wait is ${goDuration(flags.wait)}: give 0s or more`);
+    const deadlineMs = nodeClock.nowMs() + flags.wait;
+    const mayWait = () => nodeClock.nowMs() < deadlineMs;
+    let verdict = await check(context, mayWait);
+    while (verdict === undefined) {
+      await pause(nodeClock, PAUSE_MS);
+      verdict = await check(context, mayWait);
+    }
+    printVerdict(report, verdict);
+    if (verdict.problems.length > 0) throw new CtlError("error", "the cluster failed the check");
+  },
+});
+
+/** @returns undefined if the check should be repeated */
+async function check(context: CtlContext, mayWait: () => boolean): Promise<Verdict | undefined> {
+  const { timeoutMs } = context;
+  using surveyor = new Surveyor(await context.clientOptions(), timeoutMs);
+  const survey = await surveyor.survey();
+  // A hash reads the whole store, so none is taken while another check is sure to follow.
+  if ((typeof survey === "string" || problemsOf(survey).length > 0) && mayWait()) return;
+  if (typeof survey === "string") throw new CtlError("error", escaped(survey));
+  const voters = votersOf(survey.findings).filter(({ state }) => state === "ok");
+  const storeBytes = Math.max(0, ...voters.map(({ status }) => status!.dbSize));
+  const links = voters.map(({ link }) => link!);
+  const verdict = judge(survey, await compareHashes(links, { timeoutMs, storeBytes }));
+  // A difference is final: a later compaction could hide it.
+  const isFinal = verdict.problems.length === 0 || verdict.comparison.result === "differ";
+  return isFinal || !mayWait() ? verdict : undefined;
+}
