@@ -10,6 +10,7 @@ import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
 import { whyNoPatroni } from "./support/patroni.js";
 import { powerFileSystems } from "./support/power-disk.js";
 import { findEtcd, findOnPath } from "./support/processes.js";
+import { whyNoPrometheus } from "./support/prometheus.js";
 import { whyNoS3 } from "./support/s3-server.js";
 import { noBrowser } from "./ui/support.js";
 
@@ -45,6 +46,7 @@ const PREREQUISITES: Record<string, () => boolean> = {
   "busybox on PATH": () => findOnPath("busybox") !== undefined,
   "nginx on PATH": () => findOnPath("nginx") !== undefined,
   "Chromium on PATH or in KVORUM_TEST_CHROMIUM": () => noBrowser === undefined,
+  "prometheus and promtool on PATH": () => whyNoPrometheus() === undefined,
   "SeaweedFS, as an S3 server": () => whyNoS3() === undefined,
   "kube-apiserver on PATH or in KVORUM_TEST_KUBE_APISERVER": () => findApiServer() !== undefined,
   "mkfs.xfs and mkfs.btrfs on PATH": () => ["mkfs.xfs", "mkfs.btrfs"].every(findOnPath),

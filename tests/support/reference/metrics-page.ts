@@ -80,6 +80,8 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
       runtimeVersion: "any",
       memberId: "any",
       clusterVersion: "any",
+      clusterId: "any",
+      peers: [{ id: 1n, name: "any", isLearner: false }],
       engine: "any",
       corruption: "any",
       repairing: "any",

@@ -115,6 +115,8 @@ export function factsOf(
     engine,
     memberId: member?.id.toString(16),
     clusterVersion: version === "" ? undefined : version.replace(/\.0$/, ""),
+    clusterId: member?.cluster.id.toString(16),
+    peers: member?.cluster.members().filter(({ id }) => id !== member.id),
     corruption: member?.corruption && withoutRemedy(member.corruption),
     repairing,
     lastRepair: member?.repairs.at(-1),

@@ -9,6 +9,7 @@ import {
   gates,
   STAGE_OF_GROUP,
 } from "../config/feature-gates.js";
+import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.js";
 import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.js";
 import {
   createLabelledFamilies,
@@ -27,7 +28,7 @@ import {
 } from "./server-histograms.js";
 
 /** Facts that the metrics have as labels, in lines whose value is 1. */
-export interface NodeFacts extends RepairFacts {
+export interface NodeFacts extends RepairFacts, ClusterFacts {
   /** "3.7.1" */
   readonly serverVersion: string;
   /** "v20.20.0" */
@@ -91,6 +92,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     ...factFamilies(() => facts),
     buildFamily(),
     alarmsFamily(() => facts),
+    ...clusterFamilies(() => facts),
     ...repairFamilies(() => facts),
     gatesFamily(options.featureGates),
     ...statFamilies(() => stats),

@@ -1,0 +1,188 @@
+# Alerts for Prometheus. Name this file under rule_files; see docs/operations/monitor.md#alerts.
+#
+# No rule names a job or adds up several members. Each joins kvorum_cluster_info of the same target,
+# which leaves out other programs with the same metrics, and adds the label raft_cluster.
+groups:
+  - name: kvorum-members
+    rules:
+      - alert: KvorumMemberDown
+        expr: last_over_time(kvorum_cluster_info[7d]) and ignoring (raft_cluster) up == 0
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} can't be scraped."
+          description: Run kvorumctl check cluster, and see docs/operations/recovery.md.
+
+      # This also finds a member that is not scraped, or whose target has gone with it.
+      - alert: KvorumPeerUnreachable
+        expr: |
+          (
+            kvorum_peer_info{peer_name!=""}
+            unless ignoring (Local, peer_name, peer_role) etcd_network_active_peers == 1
+          ) * ignoring (raft_cluster, Remote, peer_name, peer_role)
+          group_left (raft_cluster) kvorum_cluster_info
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} can't reach the {{ $labels.peer_role }} {{ $labels.peer_name }}."
+          description: Start that member or fix the network. Remove the member if it is gone for good.
+
+      - alert: KvorumJoinUnfinished
+        expr: |
+          (kvorum_peer_info{peer_role="learner"} or kvorum_peer_info{peer_name=""})
+          * ignoring (raft_cluster, Remote, peer_name, peer_role)
+          group_left (raft_cluster) kvorum_cluster_info
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Member {{ $labels.Remote }} is still a learner, or has never started."
+          description: It may block other joiners. Read its log, and start, promote or remove it.
+
+      - alert: KvorumNoLeader
+        expr: kvorum_cluster_info and ignoring (raft_cluster) etcd_server_has_leader == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has no leader, and serves no writes."
+          description: If no member has one, see docs/operations/recovery.md#a-lost-quorum.
+
+      # A rolling restart of five members changes the leader up to five times.
+      - alert: KvorumLeaderChangesOften
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          increase(etcd_server_leader_changes_seen_total[15m]) > 6
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has seen more than 6 leader changes in 15 minutes."
+          description: Look for a slow disk, a lack of CPU, or an unreliable network.
+
+      - alert: KvorumMemberRestartsOften
+        expr: |
+          last_over_time(kvorum_cluster_info[15m]) and ignoring (raft_cluster)
+          changes(process_start_time_seconds[15m]) > 3
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has restarted more than 3 times in 15 minutes."
+          description: Look for lines of the level fatal in its log, and for a lack of memory.
+
+  - name: kvorum-store
+    rules:
+      # A member reclaims unused space by itself well below this.
+      - alert: KvorumStoreNearQuota
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.85
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store of {{ $labels.instance }} takes more than 85 % of its quota."
+          description: Run kvorumctl du. Then compact, delete keys, or raise the quota.
+
+      - alert: KvorumAlarm
+        expr: |
+          (etcd_debugging_server_alarms == 1)
+          * ignoring (raft_cluster, alarm_type, server_id)
+          group_left (raft_cluster) kvorum_cluster_info
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The alarm {{ $labels.alarm_type }} of member {{ $labels.server_id }} stops writes."
+          description: See docs/operations/maintenance.md for NOSPACE, docs/operations/recovery.md for CORRUPT.
+
+      - alert: KvorumStoreCorrupt
+        expr: kvorum_cluster_info and ignoring (raft_cluster) kvorum_store_corrupt > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} serves from a corrupt store."
+          description: See docs/operations/recovery.md#a-corrupt-store.
+
+      - alert: KvorumStoreRepaired
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          time() - kvorum_last_repair_timestamp_seconds < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has repaired its store within the last hour."
+          description: Check its disk, and see docs/operations/recovery.md#a-corrupt-store.
+
+      - alert: KvorumPeerOfOtherHistory
+        expr: kvorum_cluster_info and ignoring (raft_cluster) kvorum_peers_of_other_history > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} refuses a member of another history."
+          description: See docs/operations/recovery.md#a-member-of-another-history.
+
+      - alert: KvorumPeerDiverged
+        expr: kvorum_cluster_info and ignoring (raft_cluster) kvorum_peers_diverged > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} and another member have written different data."
+          description: See docs/operations/recovery.md#a-member-that-diverges.
+
+  - name: kvorum-load
+    rules:
+      - alert: KvorumOverloaded
+        expr: kvorum_cluster_info and ignoring (raft_cluster) etcd_server_proposals_pending > 1000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "More than 1,000 writes wait at {{ $labels.instance }}."
+          description: Run kvorumctl top, and see docs/operations/sizing.md#overload.
+
+      - alert: KvorumCallsTimeOut
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          sum without (grpc_code, grpc_method, grpc_service, grpc_type) (
+            rate(grpc_server_handled_total{grpc_type="unary", grpc_code="DeadlineExceeded"}[5m])
+          ) / sum without (grpc_code, grpc_method, grpc_service, grpc_type) (
+            rate(grpc_server_handled_total{grpc_type="unary"}[5m])
+          ) > 0.05
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "More than 5 % of the calls to {{ $labels.instance }} miss their deadline."
+          description: See docs/operations/sizing.md#overload.
+
+      - alert: KvorumSlowDisk
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "One in 100 syncs of the WAL of {{ $labels.instance }} takes more than 0.5 s."
+          description: See docs/operations/recovery.md#a-slow-or-failing-disk.
+
+  # These stay quiet without --backup-url and --audit-log.
+  - name: kvorum-outputs
+    rules:
+      # The lag that a follower reports normally varies up to about 12 seconds.
+      - alert: KvorumBackupBehind
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster, error)
+          (kvorum_backup_lag_seconds > 60 or kvorum_backup_last_error_info)
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup fails or is more than a minute behind, says {{ $labels.instance }}."
+          description: See docs/operations/backup.md#when-the-target-fails.
+
+      - alert: KvorumBackupGap
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          increase(kvorum_backup_gaps_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has left a gap in the backup within the last hour."
+          description: Revisions in the gap may not be restorable. Run kvorumutl backup verify.
+
+      - alert: KvorumAuditLinesDropped
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster, result)
+          increase(kvorum_audit_lines_total{result="dropped"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The audit log of {{ $labels.instance }} is missing lines."
+          description: Its disk is full or too slow.

@@ -1,0 +1,103 @@
+// The packaged rules and dashboard, in a real Prometheus that scrapes two clusters as one job.
+import { join } from "node:path";
+import { reservePort } from "@kvorum/base/testing";
+import { afterAll, expect, onTestFinished } from "vitest";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
+import { ctlAt } from "../support/on-call.js";
+import {
+  alertQueries,
+  dashboardQueries,
+  type Prometheus,
+  type Query,
+  startPrometheus,
+  whyNoPrometheus,
+} from "../support/prometheus.js";
+import { maintenance } from "../support/rpc.js";
+import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { testUnless } from "../support/skip.js";
+
+const PATIENT = { timeout: 90_000, interval: 500 };
+/** Its metric is absent until a repair, so only alert-rules.guard.test.ts has series for it. */
+const NEEDS_REPAIR = "KvorumStoreRepaired";
+
+afterAll(removeScratch);
+
+async function start(engines: readonly string[], args: readonly string[]): Promise<TestCluster> {
+  const cluster = await TestCluster.create({ programs: engines.map(kvorumOn) });
+  onTestFinished(() => cluster.stop("SIGKILL"));
+  for (const { spec } of cluster.members) {
+    Object.assign(spec, { args: [...args, `--audit-log=${spec.dataDir}.audit`] });
+  }
+  await cluster.launchAll();
+  return cluster;
+}
+
+async function namesWithoutSeries(prometheus: Prometheus, queries: readonly Query[]) {
+  const results = await Promise.all(queries.map(({ expr }) => prometheus.query(expr)));
+  return queries.filter((_, i) => results[i]!.length === 0).map(({ name }) => name);
+}
+
+testUnless(whyNoPrometheus())(
+  "every query finds its series, and those of one cluster alone",
+  async () => {
+    const archive = `file://${join(scratchDirectory("backup"), "archive")}`;
+    const flags = [`--backup-url=${archive}`, "--strict-reconfig-check=false"];
+    const [ours, other] = await Promise.all([
+      start(["lmdb", "leveldb"], flags),
+      start(["sqlite"], []),
+    ]);
+    const targets = [...ours.members, ...other.members].map(({ endpoint }) => endpoint);
+    const labels = { cluster: "site", name: "store", role: "database" };
+    const prometheus = await startPrometheus({
+      job_name: "anything",
+      static_configs: [{ targets, labels }],
+    });
+    onTestFinished(() => prometheus.stop());
+    const [first, second] = [ours.at(0), ours.at(1)];
+    const ctl = ctlAt(first.endpoint);
+    const cluster: string = (await ctl.json("check", "cluster", "--wait=90s", "--hex")).cluster_id;
+    const alerts = async (selector = "") => {
+      const found = await prometheus.query(`count by (alertname) (ALERTS{${selector}})`);
+      return found.map(({ metric }) => metric.alertname).sort();
+    };
+
+    const panels = dashboardQueries().map(({ name, expr }) => ({
+      name,
+      expr: expr.replaceAll("$cluster", cluster).replaceAll("$__rate_interval", "1m"),
+    }));
+    await expect
+      .poll(async () => {
+        await ctl.text(["put", "k", "v"]);
+        await ctl.text(["get", "k", "--rev=1000000"]);
+        return namesWithoutSeries(prometheus, panels);
+      }, PATIENT)
+      .toEqual([]);
+    await expect.poll(() => prometheus.query("kvorum_cluster_info"), PATIENT).toHaveLength(3);
+    for (const { name, expr } of panels) {
+      const instances = (await prometheus.query(expr)).map(({ metric }) => metric.instance);
+      expect(instances, name).not.toContain(other.at(0).endpoint);
+      expect(expr, name).toContain(cluster);
+    }
+    await expect.poll(() => alerts(), PATIENT).toEqual([]);
+
+    const peerUrl = `http://127.0.0.1:${await reservePort()}`;
+    await ctl.json("member", "add", "late", "--learner", `--peer-urls=${peerUrl}`);
+    await first.rpc.call(maintenance.alarm, { action: 1, memberID: await idOf(first), alarm: 1 });
+    await expect.poll(() => alerts(), PATIENT).toEqual(["KvorumAlarm", "KvorumJoinUnfinished"]);
+
+    // Without its threshold, a rule returns all that its metrics, labels and joins find.
+    const unconditional = alertQueries()
+      .filter(({ name }) => name !== NEEDS_REPAIR && name !== "KvorumPeerUnreachable")
+      .map(({ name, expr }) => ({ name, expr: expr.replace(/ (>|<|==) [\d.]+/g, " != -1") }));
+    await expect.poll(() => namesWithoutSeries(prometheus, unconditional), PATIENT).toEqual([]);
+
+    second.signal("SIGSTOP");
+    await expect
+      .poll(() => alerts(`raft_cluster="${cluster}"`), PATIENT)
+      .toEqual(
+        expect.arrayContaining(["KvorumMemberDown", "KvorumNoLeader", "KvorumPeerUnreachable"]),
+      );
+    await expect.poll(() => alerts(`raft_cluster!="${cluster}"`), PATIENT).toEqual([]);
+  },
+  400_000,
+);
