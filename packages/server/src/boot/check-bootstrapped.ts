@@ -1,4 +1,5 @@
 import { hexId, type MemberId } from "@kvorum/base";
+import { hasPublished } from "../shared/cluster/cluster-member.js";
 import { memberId } from "../shared/cluster/ids.js";
 import type { MemberOptions } from "./member-options.js";
 
@@ -6,8 +7,8 @@ import type { MemberOptions } from "./member-options.js";
 const RESPONSE_TIMEOUT_MS = 1_000;
 
 /**
- * Asks the other members, in parallel, before this member founds a cluster. If they know it with
- * client URLs, it has run before and lost its data, and must not vote a second time. Members that
+ * Asks the other members, in parallel, before this member founds a cluster. If it has published
+ * itself there, it has run before and lost its data, and must not vote a second time. Members that
  * don't respond are skipped. Source: etcd's isMemberBootstrapped.
  * @throws Error that begins with etcd's text when it has been bootstrapped
  */
@@ -23,7 +24,7 @@ export async function checkNotBootstrapped(
   const isKnown = outcomes.some(
     (outcome) =>
       outcome.status === "fulfilled" &&
-      outcome.value.members.some((member) => member.id === id && member.clientUrls.length > 0),
+      outcome.value.members.some((member) => member.id === id && hasPublished(member)),
   );
   if (isKnown) throw alreadyBootstrapped(id);
 }

@@ -1,6 +1,6 @@
 import { type ClusterId, messageOf } from "@kvorum/base";
 import type { RemoteCluster } from "../replication/peer/peer-client.js";
-import type { ClusterMember } from "../shared/cluster/cluster-member.js";
+import { type ClusterMember, hasPublished } from "../shared/cluster/cluster-member.js";
 import type { InitialCluster } from "../shared/config/initial-cluster.js";
 import { type ListenUrl, parseListenUrls } from "../shared/config/listen-url.js";
 import { findUrlMismatch, type NameLookup } from "../shared/discovery/url-mismatch.js";
@@ -42,7 +42,7 @@ export async function findExistingCluster(options: MemberOptions): Promise<Exist
   if (self === undefined) {
     throw new Error(`couldn't find local name "${options.name}" in the existing cluster`);
   }
-  if (self.clientUrls.length > 0) throw alreadyBootstrapped(self.id);
+  if (hasPublished(self)) throw alreadyBootstrapped(self.id);
   const others = members.filter((member) => member !== self);
   await checkCompatible(options, others, requestTimeoutMsOf(options));
   const fault = tooManyLearners(members, options.learnersMax);

@@ -16,6 +16,7 @@ import { contradiction } from "../data-dir/judge/judge.js";
 import { writeHistoryMark } from "../data-dir/wal/history-mark.js";
 import { FOUNDING_TERM } from "../data-dir/wal/records.js";
 import type { Cluster } from "../shared/cluster/cluster.js";
+import { hasPublished } from "../shared/cluster/cluster-member.js";
 import type { OpenedStore } from "../state-machine/store/open-store.js";
 import type { MemberOptions } from "./member-options.js";
 import type { OpenedDisk } from "./open-disk.js";
@@ -105,12 +106,12 @@ export function publishedIn(
   { cluster, applied }: { readonly cluster: Cluster; readonly applied: LogIndex },
 ): Set<MemberId> {
   const published = new Set<MemberId>();
-  if (applied > 0 && cluster.members().every(({ clientUrls }) => clientUrls.length > 0))
-    return published;
+  if (applied > 0 && cluster.members().every(hasPublished)) return published;
   for (const { index, type, data } of entries) {
     if (index <= applied || type !== EntryType.Normal || data.length === 0) continue;
     const request = decodeProposal(data).other?.clusterMemberAttrSet;
-    if (request !== undefined) published.add(request.memberID);
+    const attributes = request?.memberAttributes;
+    if (request && attributes && hasPublished(attributes)) published.add(request.memberID);
   }
   return published;
 }

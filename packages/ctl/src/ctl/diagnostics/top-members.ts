@@ -78,7 +78,7 @@ export class TrafficPoller {
   async #askMember({ ID, clientURLs }: Member, given: readonly Asked[]): Promise<Asked> {
     const known = given.find((asked) => idOf(asked) === ID);
     if (known !== undefined) return known;
-    let last: Asked = { state: "error", endpoint: "", error: "it has not started yet" };
+    let last: Asked = { state: "error", endpoint: "", error: "it has published no client URL" };
     for (const url of clientURLs) {
       last = given.find(({ endpoint }) => isSameHost(endpoint, url)) ?? (await this.#askUrl(url));
       if (last.state === "etcd" || idOf(last) === ID) return last;

@@ -2,7 +2,7 @@ import { type ApiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Method, UnaryCall } from "@kvorum/grpc";
 import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
 import type { Membership } from "../../replication/membership/membership.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import { type ClusterMember, NO_CLIENT_URL } from "../../shared/cluster/cluster-member.js";
 import { refuse } from "../../state-machine/auth/auth-applier.js";
 import type { AuthStore } from "../../state-machine/auth/auth-store.js";
 import { failWith } from "./call/guard.js";
@@ -123,7 +123,7 @@ function toMessage(member: ClusterMember): etcdserverpb.Member {
     ID: member.id,
     name: member.name,
     peerURLs: [...member.peerUrls],
-    clientURLs: [...member.clientUrls],
+    clientURLs: member.clientUrls.filter((url) => url !== NO_CLIENT_URL),
     isLearner: member.isLearner,
   };
 }

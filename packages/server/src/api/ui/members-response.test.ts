@@ -31,7 +31,7 @@ it("shows each member by its own word, and why one does not respond", async () =
   const { members, alarms } = await readMembers(cluster, asker);
   expect(alarms).toEqual([{ memberId: "3", alarm: "NOSPACE" }]);
   expect(members.map(({ id, isLeader, problem }) => [id, isLeader, problem])).toEqual([
-    ["4", false, "it has not started yet: it has published no client URL"],
+    ["4", false, "it has published no client URL: it has not started yet, or has no listener"],
     ["1", false, "etcdserver: no leader"],
     ["2", false, "b does not respond"],
     ["3", true, null],

@@ -36,7 +36,7 @@ async function readMember(
   member: etcdserverpb.Member,
 ): Promise<Found> {
   if (member.clientURLs.length === 0) {
-    const reason = "it has not started yet: it has published no client URL";
+    const reason = "it has published no client URL: it has not started yet, or has no listener";
     return { member, status: reason, figures: reason, readProblem: reason };
   }
   const access = await orReason(cluster.member(member, asker));

@@ -3,6 +3,7 @@ import { compareHistories } from "../../data-dir/history/compare-histories.js";
 import type { History } from "../../data-dir/history/history.js";
 import type { SnapMembership } from "../../data-dir/snap-files/membership-json.js";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
+import { hasPublished } from "../../shared/cluster/cluster-member.js";
 import type { MemberWal } from "./member-wal.js";
 import { RepairError } from "./repair-error.js";
 
@@ -55,7 +56,7 @@ export function placeStore(wal: MemberWal, head: StoreHead): Placement {
   if (self === undefined) {
     throw new RepairError("UNAVAILABLE", `the store does not name member ${hexId(wal.memberId)}`);
   }
-  if (self.clientUrls.length > 0 && wal.termAt(wal.lastIndex) === FOUNDING_TERM) {
+  if (hasPublished(self) && wal.termAt(wal.lastIndex) === FOUNDING_TERM) {
     throw otherHistory("it has seen this member run, whose WAL has no entry of any leader");
   }
   return placement;

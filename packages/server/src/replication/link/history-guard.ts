@@ -5,6 +5,7 @@ import { compareHistories } from "../../data-dir/history/compare-histories.js";
 import { type History, requireShort } from "../../data-dir/history/history.js";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
+import { hasPublished } from "../../shared/cluster/cluster-member.js";
 import type { Consensus } from "../consensus/consensus.js";
 import type { DivergenceWatch } from "../consistency/divergence-watch.js";
 import type { HistoryGate } from "../peer/history-gate.js";
@@ -264,7 +265,8 @@ export class HistoryGuard implements HistoryGate {
 
   #remembers(id: MemberId): boolean {
     const { cluster, publishedInLog } = this.#options;
-    return publishedInLog.has(id) || Boolean(cluster.member(id)?.clientUrls.length);
+    const member = cluster.member(id);
+    return publishedInLog.has(id) || (member !== undefined && hasPublished(member));
   }
 
   /** The quorum must have been against it at one moment: a member may have been replaced since. */

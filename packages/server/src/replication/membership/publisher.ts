@@ -1,5 +1,6 @@
 import { ApiError, apiError, apiErrorText, raftinternalpb } from "@kvorum/api";
 import type { Clock, MemberId } from "@kvorum/base";
+import { NO_CLIENT_URL } from "../../shared/cluster/cluster-member.js";
 import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
 import type { Proposer } from "../consensus/proposals/proposer.js";
 
@@ -36,10 +37,11 @@ export class Publisher {
     readonly name: string;
     readonly clientUrls: readonly string[];
   }): Promise<void> {
+    const clientUrls = member.clientUrls.length > 0 ? [...member.clientUrls] : [NO_CLIENT_URL];
     return this.#untilApplied({
       clusterMemberAttrSet: {
         memberID: member.id,
-        memberAttributes: { name: member.name, clientUrls: [...member.clientUrls] },
+        memberAttributes: { name: member.name, clientUrls },
       },
     });
   }

@@ -5,9 +5,21 @@ export interface ClusterMember {
   readonly id: MemberId;
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
-  /** Empty until the member has published itself. */
+  /** Empty for a member that an operator has added, until its first start. */
   readonly name: string;
+  /** Empty until the member has published itself, and never afterwards. See `NO_CLIENT_URL`. */
   readonly clientUrls: readonly string[];
+}
+
+/**
+ * A member without a client listener publishes this URL, which leads nowhere and is not shown to
+ * clients. Client URLs are the only sign that a member has run which etcd stores and checks, too.
+ */
+export const NO_CLIENT_URL = "unix:///no-client-listener";
+
+/** Whether the member has run. If so, it must not start again with an empty data directory. */
+export function hasPublished({ clientUrls }: Pick<ClusterMember, "clientUrls">): boolean {
+  return clientUrls.length > 0;
 }
 
 /**
