@@ -36,11 +36,9 @@ export interface MemberSpec {
   readonly args: readonly string[];
 }
 
-export interface Bootstrap {
-  readonly initialCluster: string;
-  readonly state: "new" | "existing";
-  readonly token: string;
-}
+export type Bootstrap =
+  | { readonly initialCluster: string; readonly state: "new" | "existing"; readonly token: string }
+  | { readonly join: string };
 
 /** A member of a test's cluster, which may be ended, started again, and have its disk wiped. */
 export class ClusterMember {
@@ -162,14 +160,17 @@ export class ClusterMember {
       ...["--name", spec.name, "--data-dir", spec.dataDir, "--log-level", "info"],
       ...["--listen-client-urls", this.clientUrl, "--advertise-client-urls", this.clientUrl],
       ...["--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", this.peerUrl],
-      ...(bootstrap === undefined
-        ? []
-        : [
-            ...["--initial-cluster", bootstrap.initialCluster],
-            ...["--initial-cluster-token", bootstrap.token],
-            ...["--initial-cluster-state", bootstrap.state],
-          ]),
+      ...(bootstrap === undefined ? [] : argsOf(bootstrap)),
       ...spec.args,
     ];
   }
+}
+
+function argsOf(bootstrap: Bootstrap): string[] {
+  if ("join" in bootstrap) return ["--join", bootstrap.join];
+  return [
+    ...["--initial-cluster", bootstrap.initialCluster],
+    ...["--initial-cluster-token", bootstrap.token],
+    ...["--initial-cluster-state", bootstrap.state],
+  ];
 }

@@ -46,6 +46,7 @@ export * as authpb from "./gen/auth.js";
 export * as kvorumpb from "./gen/diagnostics.js";
 export * as healthpb from "./gen/health.js";
 export * as historypb from "./gen/history.js";
+export * as joinpb from "./gen/join.js";
 export * as mvccpb from "./gen/kv.js";
 export * as leasepb from "./gen/lease.js";
 export * as raftpb from "./gen/raft.js";

@@ -125,7 +125,7 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
     commandLine: [process.argv0, ...hideSecrets(process.argv.slice(1))],
     onFault: end,
     onRemoved() {
-      if (!isServing) operator.say(explainRemoval());
+      if (!isServing) operator.say(explainRemoval(config));
       void stopper.removed();
     },
     conversionDisplay: conversionDisplay(operator, notify),

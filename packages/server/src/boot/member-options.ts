@@ -1,5 +1,6 @@
 import type { DirectoryLock } from "@kvorum/backends";
 import type { ApiOptions } from "../api/rpc/api-options.js";
+import type { EmptyMember } from "../replication/peer/http/handlers/join-handlers.js";
 import type { AutoCompaction } from "../shared/config/config.js";
 import type { InitialCluster } from "../shared/config/initial-cluster.js";
 import type { NameLookup } from "../shared/discovery/url-mismatch.js";
@@ -22,6 +23,11 @@ export interface MemberOptions extends ApiOptions {
   readonly initialCluster: () => InitialCluster | Promise<InitialCluster>;
   /** "existing": this member was added to a running cluster and joins it. */
   readonly initialClusterState: "new" | "existing";
+  /**
+   * With --join: the host must serve the peer port for this empty member, until it is called again
+   * with undefined.
+   */
+  readonly onEmpty?: (member: EmptyMember | undefined) => void;
   /** --force-new-cluster: drop all other members from what the data directory holds. */
   readonly forceNewCluster?: boolean;
   readonly advertiseClientUrls: readonly string[];

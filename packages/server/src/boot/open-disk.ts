@@ -35,6 +35,7 @@ import { checkNotBootstrapped } from "./check-bootstrapped.js";
 import { defragmentAtStart } from "./defragment-at-start.js";
 import { findExistingCluster } from "./existing-cluster.js";
 import { findForceNote, forceNewCluster } from "./force-new-cluster.js";
+import { joinOrFound } from "./join/join-or-found.js";
 import type { MemberOptions } from "./member-options.js";
 import { type FoundStore, readStore, summarizeStore } from "./read-store.js";
 import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.js";
@@ -50,8 +51,8 @@ export interface OpenedDisk {
   readonly position: Position;
   readonly log: OpenedRaftLog;
   /**
-   * The members of a cluster that is being joined; empty on every later start. They are dialed at
-   * once: without streams a leader's heartbeats crowd out the append that leads to the snapshot.
+   * The members of a cluster that is joined by --initial-cluster; empty on every later start.
+   * Without streams to them, a leader's heartbeats crowd out the append that leads to the snapshot.
    */
   readonly remotes: readonly ClusterMember[];
 }
@@ -74,7 +75,7 @@ type BegunLog = Pick<OpenedDisk, "log" | "remotes">;
 
 interface OpeningOptions extends DiskOptions {
   /** Creates the log, if the directory has none. */
-  readonly beginLog: (walDir: string) => Promise<BegunLog>;
+  readonly beginLog: (dataDir: DataDir) => Promise<BegunLog>;
   /** May refuse before the WAL is changed. After "NO_SPACE" leftovers go, and it is called again. */
   readonly beforeLogRecovery?: (dataDir: DataDir, stored: Position) => Promise<void>;
 }
@@ -86,7 +87,7 @@ interface OpeningOptions extends DiskOptions {
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
 export function openDisk(options: MemberOptions): Promise<OpenedDisk> {
-  return open({ ...options, beginLog: (walDir) => beginLog(options, walDir) });
+  return open({ ...options, beginLog: (dataDir) => beginLog(options, dataDir) });
 }
 
 /**
@@ -94,7 +95,7 @@ export function openDisk(options: MemberOptions): Promise<OpenedDisk> {
  * @throws as `openDisk`; StorageError "NOT_FOUND" if there is no log
  */
 export function reopenDisk(options: Omit<OpeningOptions, "beginLog">): Promise<OpenedDisk> {
-  const beginLog = async (path: string): Promise<never> => {
+  const beginLog = async ({ walDirectory: path }: DataDir): Promise<never> => {
     throw new StorageError("NOT_FOUND", `there is no log in ${path}`, { path });
   };
   return open({ ...options, beginLog });
@@ -181,7 +182,7 @@ async function begin(options: OpeningOptions, context: InstallContext): Promise<
     refuseLostWal(dataDir, position);
     await defragmentAtStart(backend, options);
     await dataDir.lockLog();
-    const begun = await options.beginLog(dataDir.walDirectory);
+    const begun = await options.beginLog(dataDir);
     return { dataDir, backend, isNew: true, position, ...begun };
   } catch (error) {
     // The first error says what is wrong.
@@ -314,7 +315,10 @@ export async function closeDisk({ log, dataDir }: OpenedDisk): Promise<void> {
 }
 
 /** A new member founds a cluster with the others it is told of, or joins one that runs. */
-async function beginLog(options: MemberOptions, walDir: string): Promise<BegunLog> {
+async function beginLog(options: MemberOptions, dataDir: DataDir): Promise<BegunLog> {
+  const { joinUrls } = options;
+  if (joinUrls) return { log: await joinOrFound({ ...options, joinUrls }, dataDir), remotes: [] };
+  const walDir = dataDir.walDirectory;
   if (options.initialClusterState === "new") {
     const members = await options.initialCluster();
     await checkNotBootstrapped(options, members);

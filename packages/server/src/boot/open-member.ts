@@ -1,8 +1,9 @@
 // Step 6 of the start (ARCHITECTURE.md): opens the store on the disk that steps 1 to 5 have opened.
-import { HeaderEncoder } from "@kvorum/api";
+import { HeaderEncoder, type joinpb } from "@kvorum/api";
 import type { LogIndex, MemberId } from "@kvorum/base";
 import type { AppliedHistory } from "../data-dir/history/applied-history.js";
 import { encodeHistory } from "../data-dir/history/history.js";
+import { readJoinNote } from "../data-dir/join-note.js";
 import { type Position, writePosition } from "../data-dir/position.js";
 import { checkBeforeServing } from "../replication/consistency/check-before-serving.js";
 import { Cluster } from "../shared/cluster/cluster.js";
@@ -38,6 +39,8 @@ export interface MemberParts {
   readonly publishedInLog: ReadonlySet<MemberId>;
   /** The last entry that --force-new-cluster has written into the Raft log; 0 if it has none. */
   readonly forcedIndex: LogIndex;
+  /** What was left of a join at the start; undefined if nothing. */
+  readonly joinNote: joinpb.JoinNote | undefined;
 }
 
 /**
@@ -93,7 +96,8 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     await checkBeforeServing(options, { disk, opened, cluster });
     void opened.store.startCheckEnded().then(() => removeUncheckedMark(options, disk.dataDir));
     const forcedIndex = log.entries.findLast(isForcedChange)?.index ?? 0;
-    const state = { position, history, publishedInLog, forcedIndex };
+    const joinNote = await readJoinNote({ fs: options.fs, dataDir: disk.dataDir });
+    const state = { position, history, publishedInLog, forcedIndex, joinNote };
     return { options, disk, opened, opening, corruption, cluster, header, ...state };
   } catch (error) {
     await closeMember({ options, disk, opened, corruption });

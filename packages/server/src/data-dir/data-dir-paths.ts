@@ -24,6 +24,8 @@ export const MEMBER_FILES = {
   unchecked: "unchecked",
   /** The last start had --force-new-cluster. */
   forced: "forced",
+  /** The member has begun to join or found a cluster with --join, and has not served yet. */
+  joining: "joining",
   /** The directory is changing hands between etcd and Kvorum. */
   switching: "switching",
   /** A salvage is replacing the WAL and the store with those of a new history. */
@@ -54,6 +56,7 @@ export const FILES_OF_HISTORY: readonly string[] = [
   MEMBER_FILES.backupState,
   MEMBER_FILES.lastScrub,
   MEMBER_FILES.unchecked,
+  MEMBER_FILES.joining,
 ];
 
 /** What `member/snap/` may hold beside the .snap files. */

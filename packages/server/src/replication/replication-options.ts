@@ -16,6 +16,8 @@ export interface ReplicationOptions extends StoreSettings {
   readonly engine: Engine;
   readonly initialClusterToken: string;
   readonly advertisePeerUrls: readonly string[];
+  /** --join, sorted; absent: the member neither joins by itself nor admits others. */
+  readonly joinUrls?: readonly string[] | undefined;
   /** For other members with https URLs. */
   readonly dialTls: DialTls | undefined;
   /** Time-outs of the streams to and from other members; undefined: etcd's defaults. */

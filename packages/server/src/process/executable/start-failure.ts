@@ -41,10 +41,12 @@ export function explainFault(reason: string): string {
 }
 
 /** The text for a member that learns at its start that its cluster has removed it. */
-export function explainRemoval(): string {
+export function explainRemoval({ member, clustering }: Config): string {
   const remedy =
-    "To join again, run kvorumctl member add on a running member. Then start this member with an " +
-    "empty data directory and the settings that it prints.";
+    clustering.joinUrls.length > 0
+      ? `To join again, empty ${member.dataDir} and start this member as before.`
+      : "To join again, run kvorumctl member add on a running member. Then start this member " +
+        "with an empty data directory and the settings that it prints.";
   return failureText("this member was removed from its cluster", remedy);
 }
 

@@ -106,10 +106,11 @@ export class MemberLog {
   removed(): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;
-    const { logger, dataDir } = this.#options;
+    const { logger, dataDir, joinUrls } = this.#options;
     const error = "the member has been permanently removed from the cluster";
     logger.warn("server error", { error });
-    logger.warn("data-dir used by this member must be removed", { "data-dir": dataDir });
+    const remedy = joinUrls && "empty the data directory, and the next start joins anew";
+    logger.warn("data-dir used by this member must be removed", { "data-dir": dataDir, remedy });
   }
 
   closing(): void {

@@ -42,6 +42,7 @@ import { Quota } from "../../state-machine/quota.js";
 import { installContext } from "../../state-machine/store/install-snapshot.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import { ReceivedStores } from "../../state-machine/store/received-stores.js";
+import { JoinAndLeave } from "./join-and-leave.js";
 import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
 import { Leadership } from "./leadership.js";
 import { MemberLog } from "./member-log.js";
@@ -82,6 +83,7 @@ export class Member {
   /** The hook on the request path: traffic, audit log and tracing. */
   readonly requests: RequestObserver;
   readonly watchTokens: WatchTokens;
+  readonly joinAndLeave: JoinAndLeave;
   readonly #parts: MemberParts;
   readonly #log: MemberLog;
   readonly #raft: RaftParts;
@@ -173,6 +175,8 @@ export class Member {
       setStorageVersion: (version) => this.maintenance.setStorageVersion(version),
     });
     this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
+    const transfer = this.#transfer;
+    this.joinAndLeave = new JoinAndLeave(parts, { ...this.#membership, consensus, transfer });
     this.#duties = wireLeaderDuties({
       id: this.id,
       member: options,
@@ -270,7 +274,7 @@ export class Member {
     const { walDirectory } = disk.dataDir;
     const engineDirectory = () => opened.engineDirectory;
     this.#removalWatch = new RemovalWatch({ ...options, walDirectory, engineDirectory });
-    this.#peers.connect(disk.remotes);
+    this.#peers.connect(this.#parts.joinNote?.others ?? disk.remotes);
     this.#peers.membersChanged(this.cluster.members());
     this.consensus.start();
     this.consensus.campaignIfAlone();
@@ -284,14 +288,13 @@ export class Member {
     );
     // The others take a member that has published, but has no entry of a leader, for emptied.
     await this.#history.led;
-    await this.#membership.publisher.publishAttributes({
-      id: this.id,
-      name: options.name,
-      clientUrls: options.advertiseClientUrls,
+    const attributes = { id: this.id, name: options.name, clientUrls: options.advertiseClientUrls };
+    await this.joinAndLeave.finishJoin(async () => {
+      await this.#membership.publisher.publishAttributes(attributes);
+      this.#reminder?.clear();
     });
     // The way back to etcd needs the revision bump in the store, also after a kill.
     if (this.#parts.forcedIndex > disk.position.index) await this.#parts.opened.buffered.flush();
-    this.#reminder.clear();
     this.revisionTimes.start();
     this.#space.start();
     this.#log.published(requestTimeoutMs);
@@ -301,7 +304,7 @@ export class Member {
   /** The other members no longer respond, so calls that wait for them would only delay the stop. */
   #removed(): void {
     this.#log.removed();
-    this.#parts.options.onRemoved();
+    if (!this.joinAndLeave.removed()) this.#parts.options.onRemoved();
     this.#leases.stop();
     this.consensus.refuse();
   }
@@ -311,6 +314,7 @@ export class Member {
     this.#log.closing();
     this.#reminder?.clear();
     this.#removalWatch?.stop();
+    this.joinAndLeave.stop();
     publisher.stop();
     versions.stop();
     downgrades.stop();
@@ -368,6 +372,7 @@ export class Member {
       received: this.#received,
       guard: this.#history.guard,
       membership: () => this.#membership.membership,
+      sponsor: () => this.joinAndLeave.sponsor,
       storageVersion: () => this.maintenance.storageVersion(),
       onRemoved: () => this.#removed(),
     });

@@ -20,8 +20,17 @@ export interface EmbeddedServer {
   createClient(options?: EmbeddedClientOptions): Client;
   /** Calls `listener` whenever `isLeader` has changed. @returns a function that removes it */
   onLeaderChange(listener: (isLeader: boolean) => void): () => void;
-  /** The verdict of `/health`: no alarm is raised, and a linearizable read succeeds. */
+  /**
+   * Whether the member serves its clients: no alarm is raised, a linearizable read succeeds, and it
+   * is no learner.
+   */
   health(): Promise<Health>;
+  /**
+   * Removes this member from its cluster for good, and stops it. Its data directory is then of no
+   * further use.
+   * @throws Error if it is the last voter, or if the others would have no quorum. It serves on then.
+   */
+  leave(): Promise<void>;
   /** Responds to pending requests, makes everything durable and closes; idempotent. */
   stop(): Promise<void>;
 }
@@ -51,6 +60,7 @@ export function embeddedServerOf(
   // A member without a listener has nothing else that keeps the process alive.
   const alive = nodeClock.after(Number.POSITIVE_INFINITY, () => {});
   let stopping: Promise<void> | undefined;
+  let leaving: Promise<void> | undefined;
   const isLeader = () => stopping === undefined && member.consensus.node.isLeader;
   let wasLeader = isLeader();
   const noteLeader = (): void => {
@@ -83,11 +93,12 @@ export function embeddedServerOf(
     noteLeader();
     return stopping;
   };
-  const health = async (): Promise<Health> => {
-    const checked = healthOf(member, { commandLine: [], metricsText: async () => "" });
-    const options = { node: checked, requestTimeoutMs: member.consensus.requestTimeoutMs, logger };
-    const reason = stopping ? "STOPPED" : await findReason(options, new URLSearchParams());
-    return { isHealthy: reason === "", reason };
+  const leave = (): Promise<void> => {
+    leaving ??= member.joinAndLeave.leave().then(stop, (error: unknown) => {
+      leaving = undefined;
+      throw error;
+    });
+    return leaving;
   };
   return {
     endpoints: node.addresses,
@@ -100,8 +111,20 @@ export function embeddedServerOf(
       listeners.add(listener);
       return () => void listeners.delete(listener);
     },
-    health,
+    async health() {
+      const reason = stopping ? "STOPPED" : await whyUnhealthy(member, logger);
+      return { isHealthy: reason === "", reason };
+    },
+    leave,
     stop,
     [Symbol.asyncDispose]: stop,
   };
+}
+
+/** Empty if the member is healthy. Unlike `/health`, it reports a learner, which refuses clients. */
+async function whyUnhealthy(member: RunningNode["member"], logger: Logger): Promise<string> {
+  const node = healthOf(member, { commandLine: [], metricsText: async () => "" });
+  if (node.isLearner()) return "LEARNER";
+  const { requestTimeoutMs } = member.consensus;
+  return findReason({ node, requestTimeoutMs, logger }, new URLSearchParams());
 }

@@ -30,6 +30,7 @@ export function healthOf(
     },
     linearizableRead: (timeoutMs) =>
       new Promise((resolve, reject) => {
+        if (member.joinAndLeave.isJoining) throw new Error("this member is joining its cluster");
         const timer = nodeClock.after(timeoutMs, () => reject(apiError("timeout")));
         reads.wait({
           ready() {
@@ -57,16 +58,19 @@ export function healthOf(
 }
 
 /**
- * What the endpoints report while the store is being converted: alive, so that a liveness probe
- * does not kill the process, but not ready.
+ * What the endpoints report before a member is open: alive, so that a liveness probe does not kill
+ * the process, but not ready.
  */
-export function healthWhileConverting(metricsText: () => Promise<string>): NodeHealth {
+export function healthWhileStarting(
+  metricsText: () => Promise<string>,
+  whyNotReady: () => string,
+): NodeHealth {
   return {
     alarms: () => [],
     hasLeader: () => false,
     isLearner: () => false,
     serializableRead: async () => {},
-    linearizableRead: () => Promise.reject(new Error("the store is being converted")),
+    linearizableRead: () => Promise.reject(new Error(whyNotReady())),
     versions: () => ({ server: etcdVersion, cluster: undefined, storage: undefined }),
     metricsText,
     debugVars: () => ({}),

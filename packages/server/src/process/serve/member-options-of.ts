@@ -5,7 +5,7 @@ import { nodeClock } from "@kvorum/base/node";
 import type { MemberOptions } from "../../boot/member-options.js";
 import { PeerClient } from "../../replication/peer/peer-client.js";
 import type { Config } from "../../shared/config/config.js";
-import { hrefsOf } from "../../shared/config/listen-url.js";
+import { hrefsOf, usesTls } from "../../shared/config/listen-url.js";
 import { clusterTokenOf, initialClusterOf } from "../../shared/discovery/initial-cluster-of.js";
 import { nodeDns } from "../../shared/discovery/node-dns.js";
 import { serverLimits } from "../../shared/limits.js";
@@ -66,6 +66,7 @@ function clusterOptions(config: Config, { logger, signal }: HostParts) {
     initialCluster: () => initialClusterOf(config, logger, signal),
     initialClusterToken: clusterTokenOf(config),
     initialClusterState: clustering.initialClusterState,
+    joinUrls: clustering.joinUrls.length > 0 ? hrefsOf(clustering.joinUrls) : undefined,
     forceNewCluster: member.forceNewCluster,
     advertisePeerUrls: hrefsOf(clustering.advertisePeerUrls),
     advertiseClientUrls: hrefsOf(clustering.advertiseClientUrls),
@@ -86,7 +87,9 @@ function clusterOptions(config: Config, { logger, signal }: HostParts) {
 function dialTlsOf({ peerTls, clustering }: Config, logger: Logger): DialTls | undefined {
   const files = [peerTls.certFile, peerTls.clientCertFile, peerTls.trustedCaFile];
   const hasFiles = files.some((file) => file !== undefined);
-  const isWanted = hasFiles || peerTls.autoTls || clustering.initialCluster.includes("https://");
+  const hasUrls =
+    clustering.initialCluster.includes("https://") || clustering.joinUrls.some(usesTls);
+  const isWanted = hasFiles || peerTls.autoTls || hasUrls;
   return isWanted ? createDialTls(peerTls, logger) : undefined;
 }
 

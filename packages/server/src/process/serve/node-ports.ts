@@ -2,6 +2,7 @@ import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
 import { nodeClock } from "@kvorum/base/node";
 import type { V2Api } from "../../api/v2/v2-api.js";
+import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.js";
 import { StartingHandler } from "../../replication/peer/http/starting-handler.js";
 import { ClientMemory } from "../../shared/admission/client-memory.js";
 import type { Config } from "../../shared/config/config.js";
@@ -19,7 +20,7 @@ import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bin
 import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connection-limit.js";
 import type { PeerListener } from "../listen/peer-listener.js";
 import type { Member } from "../member/member.js";
-import { healthOf } from "./member-health.js";
+import { healthOf, healthWhileStarting } from "./member-health.js";
 import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
 import type { NodeRepair } from "./repair-at-start.js";
 import type { MemberUi } from "./ui-of-member.js";
@@ -53,6 +54,7 @@ const SERVING = {
  *              peers                metrics    clients
  *  bound       -                    -          -
  *  converting  -                    probes     -
+ *  empty       that it is empty     probes     -
  *  repairing   a donor's store      probes     probes
  *  opened      all                  all        as before
  *  serving     all                  all        all
@@ -125,7 +127,7 @@ export class NodePorts {
    * snapshot, and a liveness probe without a response would get it killed every time. A later call
    * replaces the responses.
    */
-  serveMetrics(node: NodeHealth, metrics: Metrics): void {
+  #serveMetrics(node: NodeHealth, metrics: Metrics): void {
     const isFirst = this.#metricsHandler === undefined;
     this.#metricsHandler = createMetricsHttp(this.#healthOptions(node, metrics));
     const http: HttpHandler = (request, response) => this.#metricsHandler?.(request, response);
@@ -134,12 +136,31 @@ export class NodePorts {
     }
   }
 
+  /** The member, while it looks for a cluster to join. */
+  get empty(): EmptyMember | undefined {
+    return this.#starting.empty;
+  }
+
+  serveWhileStarting(metrics: Metrics, whyNotReady: () => string): void {
+    this.#serveMetrics(
+      healthWhileStarting(() => metrics.text(), whyNotReady),
+      metrics,
+    );
+  }
+
+  /** @param empty undefined once the member has found its cluster */
+  serveWhileEmpty(empty: EmptyMember | undefined, metrics: Metrics): void {
+    this.#starting.empty = empty;
+    this.#servePeers(this.#starting.handle);
+    this.serveWhileStarting(metrics, () => empty?.reason ?? "the member is starting");
+  }
+
   /** Call it at most once, before `serveOpened`. */
   serveWhileRepairing(metrics: Metrics): void {
     const { repair } = this.#options;
     const node = repair.health(() => metrics.text());
     this.#servePeers(this.#starting.handle);
-    this.serveMetrics(node, metrics);
+    this.#serveMetrics(node, metrics);
     const handler = this.#clientHandler(this.#healthOptions(node, metrics), {
       gateway: repair.defer,
       v2: repair.defer,
@@ -157,7 +178,7 @@ export class NodePorts {
     this.#starting.handOver(peerHandler);
     this.#servePeers(peerHandler);
     for (const { address } of this.#peerPorts) logger.info("serving peer traffic", { address });
-    this.serveMetrics(this.#healthOf(served), served.metrics);
+    this.#serveMetrics(this.#healthOf(served), served.metrics);
   }
 
   serveClients(served: Served): void {

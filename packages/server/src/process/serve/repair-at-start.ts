@@ -10,7 +10,7 @@ import { respondError } from "../../shared/http/respond.js";
 import { serverLimits } from "../../shared/limits.js";
 import { publicReason } from "../../shared/observe/repair-metrics.js";
 import type { ConversionDisplay } from "./convert-at-start.js";
-import { healthWhileConverting } from "./member-health.js";
+import { healthWhileStarting } from "./member-health.js";
 
 export interface NodeRepairOptions {
   readonly config: Config;
@@ -32,9 +32,10 @@ export class NodeRepair implements RepairHost {
     this.#options = options;
     this.archive = options.archive;
     // A member that has a WAL starts with any --initial-cluster, also an invalid one.
-    const parsed = parseInitialCluster(options.config.clustering.initialCluster);
+    const { initialCluster, joinUrls } = options.config.clustering;
+    const parsed = parseInitialCluster(initialCluster);
     const members = parsed.kind === "ok" ? parsed.members : [];
-    this.peerUrls = members.flatMap(({ peerUrls }) => hrefsOf(peerUrls));
+    this.peerUrls = hrefsOf([...joinUrls, ...members.flatMap(({ peerUrls }) => peerUrls)]);
   }
 
   /** The repair that is going on. */
@@ -61,8 +62,7 @@ export class NodeRepair implements RepairHost {
       if (repair === undefined) return "the store was repaired, and the member is starting";
       return `the store is being repaired (${publicReason(repair.reason)}): ${repair.status}`;
     };
-    const linearizableRead = () => Promise.reject(new Error(whyNotReady()));
-    return { ...healthWhileConverting(metricsText), linearizableRead };
+    return healthWhileStarting(metricsText, whyNotReady);
   }
 
   /** For the requests that need the member. They wait, as connections do at any start. */

@@ -94,6 +94,7 @@ function clusterFields({ clustering }: Config, isInitialized: boolean) {
     "initial-cluster": isInitialized ? "" : clustering.initialCluster,
     "initial-cluster-state": clustering.initialClusterState,
     "initial-cluster-token": clustering.initialClusterToken,
+    join: hrefsOf(clustering.joinUrls),
     "max-learners": clustering.learnersMax,
   };
 }

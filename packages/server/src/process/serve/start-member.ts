@@ -3,7 +3,8 @@ import type { MemberOptions } from "../../boot/member-options.js";
 import type { RepairHost } from "../../operations/repair/repair-and-reopen.js";
 import { Member } from "../member/member.js";
 
-export const REMOVED = "this member was removed from its cluster";
+export const REMOVED =
+  "this member was removed from its cluster; to join again, start it with an empty data directory";
 
 /**
  * As `Member.start`, but a member that meets a fault before it serves, or learns that it was removed,

@@ -6,6 +6,7 @@ import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberOptions } from "../../boot/member-options.js";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.js";
 import type { RequestOutputs } from "../../operations/diagnostics/request-observer.js";
+import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.js";
 import type { Config, TlsConfig } from "../../shared/config/config.js";
 import type { ListenUrl } from "../../shared/config/listen-url.js";
 import type { Logger } from "../../shared/observe/logger.js";
@@ -15,7 +16,6 @@ import { settleAutoTls } from "../../shared/tls/auto-tls.js";
 import type { Member } from "../member/member.js";
 import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.js";
 import type { ConversionDisplay } from "./convert-at-start.js";
-import { healthWhileConverting } from "./member-health.js";
 import { memberOptionsOf } from "./member-options-of.js";
 import { budgetUseOf, factsOf, statsOf } from "./member-stats.js";
 import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
@@ -126,12 +126,13 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     };
     const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors, clientMemory });
     await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
-    member = await startMember(memberOptions, onOpened, repair);
+    const onEmpty = (empty: EmptyMember | undefined) => ports.serveWhileEmpty(empty, metrics);
+    member = await startMember({ ...memberOptions, onEmpty }, onOpened, repair);
   } catch (error) {
     ports.close();
     await outputs?.close();
     if (error instanceof StartError && error.level === "error") throw error;
-    throw new StartError("discovery failed", explained(error), { cause: error });
+    throw new StartError("discovery failed", explained(error, ports, signal), { cause: error });
   }
   const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
   // The console calls the API in JSON.
@@ -158,11 +159,7 @@ async function convertIfNeeded(
   const { config, engines, conversionDisplay: display } = options;
   const { chosen, memberOptions, repair } = start;
   if (chosen.convertFrom === undefined && !chosen.adopts) return;
-  const { metrics } = memberOptions;
-  start.ports.serveMetrics(
-    healthWhileConverting(() => metrics.text()),
-    metrics,
-  );
+  start.ports.serveWhileStarting(memberOptions.metrics, () => "the store is being converted");
   if (chosen.convertFrom === undefined) {
     const { adoptAtStart } = await import("./adopt-at-start.js");
     return adoptAtStart(memberOptions, { config, display });
@@ -177,9 +174,10 @@ async function convertIfNeeded(
   });
 }
 
-/** Plug'n'Play replaces Node's file handles by its own, which can't sync. */
-function explained(error: unknown): string {
+function explained(error: unknown, { empty }: NodePorts, signal: AbortSignal | undefined): string {
   const message = messageOf(error);
+  if (signal?.aborted && empty !== undefined) return `${message} while it waited: ${empty.reason}`;
+  // Plug'n'Play replaces Node's file handles by its own, which can't sync.
   if (process.versions.pnp === undefined || !message.includes("not implemented")) return message;
   return `${message} Yarn's Plug'n'Play can't sync files: set "nodeLinker: node-modules" in .yarnrc.yml`;
 }

@@ -98,6 +98,11 @@ export class ReadIndexQueue {
     this.#wake();
   }
 
+  /** As `wait`, for the member's own work. @throws ApiError why the read has failed */
+  catchUp(): Promise<void> {
+    return new Promise((resolve, reject) => this.wait({ ready: resolve, failed: reject }));
+  }
+
   /** Starts a round for the reads that wait; called by the Ready loop once a turn. */
   flush(): void {
     if (this.#waiting.length === 0 || this.#rounds.length === OVERLAP.roundsMax) return;

@@ -60,7 +60,7 @@ export class CorruptionMonitor {
           clock: member.clock,
           hashKv: (revision) => opened.store.hashKv(revision, this.#caller),
           revisions: () => opened.store.stat(),
-          catchUp: () => this.#catchUp(),
+          catchUp: () => this.#options.consensus.reads.catchUp(),
         });
       this.#every(checks.periodicMs, check);
     }
@@ -99,12 +99,6 @@ export class CorruptionMonitor {
         });
     };
     this.#timers.push(member.clock.every(periodMs, look));
-  }
-
-  #catchUp(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#options.consensus.reads.wait({ ready: resolve, failed: reject });
-    });
   }
 
   #raise(memberID: MemberId): void {

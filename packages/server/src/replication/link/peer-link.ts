@@ -15,6 +15,7 @@ import type { Peers } from "../consensus/peers.js";
 import type { DonorResponse, RepairRequest } from "../peer/codec/repair-codec.js";
 import { KeptConnections } from "../peer/http/dialer.js";
 import type { Target } from "../peer/peer-client.js";
+import type { PeerHost } from "../peer/peer-host.js";
 import { PeerTransport } from "../peer/peer-transport.js";
 import type { TakenForms } from "../peer/snapshot/snapshot-form.js";
 import type { MemberTransport, ReplicationOptions } from "../replication-options.js";
@@ -43,6 +44,7 @@ export interface PeerLinkOptions extends Omit<PeerResponderOptions, "consensus" 
   readonly capacityBytes: () => number;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
+  readonly sponsor: PeerHost["sponsor"];
   /** The others say that this member was removed for good. */
   readonly onRemoved: () => void;
   readonly onCorruption: SnapshotExchangeOptions["onCorruption"];
@@ -100,6 +102,7 @@ export class PeerLink implements Peers {
         dropSnapshot: (message) => this.#snapshots.drop(message),
         donate: (request, coding) => this.#donor.respond(request, coding),
         capacityBytes: options.capacityBytes,
+        sponsor: options.sponsor,
         onRemoved,
         members: () => responder().members(),
         promote: (other, token) => responder().promote(other, token),

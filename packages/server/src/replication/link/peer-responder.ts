@@ -15,6 +15,7 @@ import { refuse } from "../../state-machine/auth/auth-applier.js";
 import type { OpenedStore } from "../../state-machine/store/open-store.js";
 import type { Consensus } from "../consensus/consensus.js";
 import { PrimaryLeases } from "../lease/primary-leases.js";
+import { callerFor } from "../membership/conf-changes.js";
 import type { Membership } from "../membership/membership.js";
 import type {
   DowngradeEnabledResponse,
@@ -65,12 +66,7 @@ export class PeerResponder implements PeerQueries {
   async promote(id: MemberId, token: string | undefined): Promise<PromoteResponse> {
     try {
       const { consensus, clock } = this.#options;
-      const deadlineMs = clock.nowMs() + consensus.requestTimeoutMs;
-      const caller = {
-        get cancelled() {
-          return clock.nowMs() >= deadlineMs;
-        },
-      };
+      const caller = callerFor(clock, consensus.requestTimeoutMs);
       const { auth } = this.#options.opened;
       const who = token === undefined ? undefined : await auth.holderOf(token, caller);
       refuse((who && auth.loginRefusal(who)) ?? auth.adminRefusal(who));

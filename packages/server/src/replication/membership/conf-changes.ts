@@ -13,6 +13,16 @@ export interface Caller {
   readonly metadata?: { get(name: string): string | undefined };
 }
 
+/** A caller that waits for this long. */
+export function callerFor(clock: Clock, timeoutMs: number): Caller {
+  const deadlineMs = clock.nowMs() + timeoutMs;
+  return {
+    get cancelled() {
+      return clock.nowMs() >= deadlineMs;
+    },
+  };
+}
+
 export interface ConfChangesOptions {
   readonly node: Pick<RawNode, "leader" | "isLeader" | "proposeConfChange">;
   readonly ids: ProposalIds;

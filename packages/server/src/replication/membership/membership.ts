@@ -49,19 +49,20 @@ export class Membership {
     this.#options = options;
   }
 
-  /** Resolves to the new member, which has neither name nor client URLs until it starts. */
+  /** Resolves to the new member. Only a joiner brings an id and a name. */
   async add(
-    request: { readonly peerUrls: readonly string[]; readonly isLearner: boolean },
+    request: Pick<ClusterMember, "peerUrls" | "isLearner"> &
+      Partial<Pick<ClusterMember, "id" | "name">>,
     caller: Caller,
   ): Promise<ClusterMember> {
     const { clock, changes, health } = this.#options;
     const peerUrls = checkedUrls(request.peerUrls);
-    const { isLearner } = request;
+    const { isLearner, name = "" } = request;
     const check = this.#strictly("add", { "peer-urls": peerUrls }, () =>
       checkAdd(health(), { isLearner }),
     );
-    const id = memberId(peerUrls, "", Math.floor(clock.wallMs() / 1000));
-    const member: ClusterMember = { id, peerUrls, isLearner, name: "", clientUrls: [] };
+    const id = request.id ?? memberId(peerUrls, "", Math.floor(clock.wallMs() / 1000));
+    const member: ClusterMember = { id, peerUrls, isLearner, name, clientUrls: [] };
     const type = isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
     const context = utf8(memberToJson(member));
     await changes.propose({ type, nodeId: id, context }, { check, caller });
@@ -134,6 +135,14 @@ export class Membership {
     }
     this.promotions++;
     return this.members();
+  }
+
+  /** For a learner that knows that it has caught up. */
+  promoteSelf(caller: Caller): Promise<void> {
+    const { node, health, changes } = this.#options;
+    const fields = { "member-id": hexId(node.id) };
+    const check = this.#strictly("promote", fields, () => checkPromote(health()));
+    return changes.propose(promotionOf(node.id), { check, caller });
   }
 
   members(): ClusterMember[] {

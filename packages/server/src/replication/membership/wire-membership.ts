@@ -1,3 +1,4 @@
+import type { raftinternalpb } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
@@ -11,6 +12,7 @@ import { ConfChanges } from "./conf-changes.js";
 import { Downgrades } from "./downgrades.js";
 import { Membership } from "./membership.js";
 import { Publisher } from "./publisher.js";
+import type { ClusterHealth } from "./reconfiguration.js";
 import { VersionMonitor } from "./version-monitor.js";
 
 /** A member must have been connected this long to count. Source: etcd HealthInterval. */
@@ -34,6 +36,9 @@ export interface MembershipParts {
   readonly publisher: Publisher;
   readonly versions: VersionMonitor;
   readonly downgrades: Downgrades;
+  readonly health: () => ClusterHealth;
+  /** Proposes a request of the member's own, once. @throws ApiError */
+  readonly propose: (request: Partial<raftinternalpb.InternalRaftRequest>) => Promise<unknown>;
 }
 
 /** Creates the membership parts. The version monitor and the downgrades start their timers. */
@@ -55,6 +60,13 @@ export function wireMembership(wiring: MembershipWiring): MembershipParts {
     const since = peers.connectedSinceMs(other);
     return since === undefined ? -1 : clock.nowMs() - since;
   };
+  const health = (): ClusterHealth => ({
+    members: cluster.members(),
+    isConnected: (other) => connectedFor(other) >= HEALTH_INTERVAL_MS,
+    isActive: (other) => connectedFor(other) >= 0,
+  });
+  const propose: MembershipParts["propose"] = (request) =>
+    proposeInternal({ proposer, ids }, request);
   const membership = new Membership({
     cluster,
     changes,
@@ -63,11 +75,7 @@ export function wireMembership(wiring: MembershipWiring): MembershipParts {
     logger,
     requestTimeoutMs,
     isStrict: member.strictReconfigCheck,
-    health: () => ({
-      members: cluster.members(),
-      isConnected: (other) => connectedFor(other) >= HEALTH_INTERVAL_MS,
-      isActive: (other) => connectedFor(other) >= 0,
-    }),
+    health,
     onPromotionFailed: (reason) => member.metrics.labelled.promoteFailures.cell(reason).value++,
     promoteAtLeader: (other, token) => peers.promoteAtLeader(other, token),
   });
@@ -81,12 +89,9 @@ export function wireMembership(wiring: MembershipWiring): MembershipParts {
   };
   const downgrades = new Downgrades({
     ...shared,
-    catchUp: () =>
-      new Promise((resolve, reject) => {
-        consensus.reads.wait({ ready: resolve, failed: reject });
-      }),
+    catchUp: () => consensus.reads.catchUp(),
     propose: async ({ enabled, targetVersion: ver }) => {
-      await proposeInternal({ proposer, ids }, { downgradeInfoSet: { enabled, ver } });
+      await propose({ downgradeInfoSet: { enabled, ver } });
     },
     checkIntervalMs: member.downgradeCheckIntervalMs ?? 0,
   });
@@ -96,5 +101,5 @@ export function wireMembership(wiring: MembershipWiring): MembershipParts {
     storageVersion: wiring.storageVersion,
     setStorageVersion: wiring.setStorageVersion,
   });
-  return { changes, membership, publisher, versions, downgrades };
+  return { changes, membership, publisher, versions, downgrades, health, propose };
 }

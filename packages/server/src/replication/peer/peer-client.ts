@@ -1,4 +1,4 @@
-import { decodeInternalTimeToLive, etcdserverpb, leasepb } from "@kvorum/api";
+import { decodeInternalTimeToLive, etcdserverpb, joinpb, leasepb } from "@kvorum/api";
 import {
   type Clock,
   type ClusterId,
@@ -25,6 +25,7 @@ import {
 } from "./codec/repair-codec.js";
 import { firstResponse } from "./first-response.js";
 import { Dialer, type KeptConnections } from "./http/dialer.js";
+import { JOIN_PATH } from "./http/handlers/join-handlers.js";
 import { callPeer, type PeerResponse } from "./http/http-call.js";
 import {
   headerOf,
@@ -189,6 +190,31 @@ export class PeerClient {
     return { kind: "failed", reason: `member promote: unknown error(${text})` };
   }
 
+  /**
+   * Asks a member with --join whether it is empty.
+   * @param clusterId the asker's cluster, if it has one
+   */
+  async getPresence(
+    target: Target,
+    clusterId?: ClusterId,
+  ): Promise<NonNullable<joinpb.Presence["state"]>> {
+    const headers: Record<string, string> =
+      clusterId === undefined ? {} : { "X-Etcd-Cluster-ID": hexId(clusterId) };
+    const response = await this.#call(target, { path: JOIN_PATH, method: "GET", headers });
+    return joinResult(target, response, (body) => joinpb.Presence.decode(body).state);
+  }
+
+  /** Asks a running member to admit this empty one. */
+  async postJoin(
+    target: Target,
+    request: joinpb.JoinRequest,
+  ): Promise<NonNullable<joinpb.JoinResponse["outcome"]>> {
+    const body = joinpb.JoinRequest.encode(request).finish();
+    const headers = { "Content-Type": "application/protobuf" };
+    const response = await this.#call(target, { path: JOIN_PATH, method: "POST", headers, body });
+    return joinResult(target, response, (bytes) => joinpb.JoinResponse.decode(bytes).outcome);
+  }
+
   /** @param revision 0 means the latest */
   async hashKv(
     target: Target,
@@ -325,6 +351,20 @@ export class PeerClient {
 
 function refused({ status, body }: PeerResponse): PeerError {
   return new PeerError("REFUSED", body.toString("utf8", 0, 1000).trimEnd(), { status });
+}
+
+function joinResult<Result>(
+  { url }: Target,
+  { status, body }: PeerResponse,
+  decode: (body: Buffer) => Result | undefined,
+): Result {
+  const result = status === 200 ? decoded(() => decode(body)) : undefined;
+  if (result !== undefined) return result;
+  const why =
+    status === 404
+      ? "is no peer URL of a member that runs with --join"
+      : `responds with ${status} ${JSON.stringify(body.toString("utf8", 0, 200).trimEnd())}`;
+  throw new PeerError("REFUSED", `${url} ${why}`, { status });
 }
 
 function readHash(body: Buffer): PeerHashResponse {

@@ -1,3 +1,4 @@
+import type { joinpb } from "@kvorum/api";
 import type { Coding } from "@kvorum/backends/recordstream";
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
@@ -37,8 +38,21 @@ export interface PeerHost extends PeerQueries {
   donate(request: RepairRequest, coding: Coding): DonorResponse;
   /** How many bytes of records fit into this member's quota; infinity while it is far from it. */
   capacityBytes(): number;
+  /** Undefined if this member runs without --join. */
+  sponsor(): PeerSponsor | undefined;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
   onRemoved(): void;
+}
+
+/** Admits empty members to the cluster. */
+export interface PeerSponsor {
+  presence(): joinpb.Presence;
+  admit(joiner: joinpb.JoinRequest, caller: JoinCaller): Promise<joinpb.JoinResponse>;
+}
+
+export interface JoinCaller {
+  /** The peer port has verified the caller's certificate. */
+  readonly hasCertificate: boolean;
 }
 
 /** What others may ask besides raft, each an endpoint of the peer port. */

@@ -92,6 +92,7 @@ function clusterParts(values: FlagValues, settled: Settled) {
       advertisePeerUrls: settled.advertisePeerUrls,
       advertiseClientUrls: settled.advertiseClientUrls,
       initialCluster: settled.initialCluster,
+      joinUrls: values.urls("join"),
       initialClusterState: values.text("initial-cluster-state") as "new" | "existing",
       initialClusterToken: values.text("initial-cluster-token"),
       discovery: discoveryPart(values),

@@ -85,6 +85,8 @@ export interface ClusteringConfig {
   readonly advertiseClientUrls: readonly ListenUrl[];
   /** "name=url,name=url"; see `parseInitialCluster`. Empty with discovery. Ignored once the member has a WAL. */
   readonly initialCluster: string;
+  /** --join, sorted. If there are any, they replace the initial cluster and discovery. */
+  readonly joinUrls: readonly ListenUrl[];
   readonly initialClusterState: "new" | "existing";
   readonly initialClusterToken: string;
   readonly discovery: DiscoveryConfig;

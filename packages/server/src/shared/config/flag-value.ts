@@ -95,6 +95,8 @@ function parseUrls(flag: Flag, text: string): FlagValueResult {
   // etcd keeps the default when the value is empty, although the flag then counts as given.
   const effective = text === "" ? flag.default : text;
   if (effective === "") return ok([]);
+  if (flag.name === "join" && /^[^:/]*=/.test(text))
+    return fail("--join takes URLs without names: leave out each NAME=");
   const parsed = parseListenUrls(effective.split(","));
   if (parsed.kind === "error") return fail(parsed.message);
   const unique = new Map(parsed.value.map((url) => [url.href, url]));

@@ -124,6 +124,7 @@ const inPeerTls = (key: string): FlagOptions => ({ yaml: `peer-transport-securit
 // biome-ignore format: a table reads best as rows.
 const table = [
   k("backend", "string", "lmdb", "Storage engine: lmdb, leveldb, sqlite, memory, rocksdb, or a module name or path. Settings may follow: lmdb?values=zstd compresses values.\n    A store of another engine is converted at startup. Without this flag, a data directory keeps its engine and settings."),
+  k("join", "urls", "", "Peer URLs of the cluster's members, the same list for all of them, in place of --initial-cluster. A member without data joins that cluster, takes its own former place in it, or founds it."),
   k("previous-backend", "string", "", "Module of the engine that wrote the data directory. Needed to convert from an engine that is not built in."),
   k("adopt-etcd-data", "bool", "false", "Take over the data directory of a stopped etcd 3.5, 3.6 or 3.7, as the same member. Has no effect on any other directory."),
   k("cache-bytes", "uint32", "0", "Size of the cache of recently read or written records; 0 means a tenth of the available memory, at most 88 MiB."),

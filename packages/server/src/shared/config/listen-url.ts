@@ -37,6 +37,11 @@ export function usesTls({ scheme }: ListenUrl): boolean {
   return scheme === "https" || scheme === "unixs";
 }
 
+/** Whether the URL stands for all addresses of a machine, so that nobody can dial it. */
+export function isWildcard({ host }: ListenUrl): boolean {
+  return host === "0.0.0.0" || host === "::";
+}
+
 /** Types.NewURLs of etcd: trims, checks, and sorts by text. Messages are etcd's and Go's. */
 export function parseListenUrls(texts: readonly string[]): UrlResult<readonly ListenUrl[]> {
   const urls: ListenUrl[] = [];

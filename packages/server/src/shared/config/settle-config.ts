@@ -58,7 +58,7 @@ export function settleConfig(
   const { givenInitialCluster: initialCluster } = urls;
   const advertiseClientUrls = origin.advertiseMissing ? undefined : urls.advertiseClientUrls;
   const problem =
-    validate({ values, initialCluster, advertiseClientUrls }, notices) ??
+    validate({ ...urls, values, initialCluster, advertiseClientUrls }, notices) ??
     checkProtections(values, origin);
   if (problem === undefined) notices.push(...(origin.source ?? []));
   for (const flag of flags) {

@@ -1,5 +1,5 @@
 import type { FlagValues } from "./flag-value.js";
-import type { ListenUrl } from "./listen-url.js";
+import { isWildcard, type ListenUrl } from "./listen-url.js";
 import type { Notice } from "./notice.js";
 
 export interface SettledUrls {
@@ -23,12 +23,14 @@ const DEFAULT_INITIAL_CLUSTER = `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
  */
 export function settleUrls(values: FlagValues, defaultHost: string | undefined): SettledUrls {
   const notices: Notice[] = [];
-  const peer = replaceHost(values, {
-    listen: "listen-peer-urls",
-    advertise: "initial-advertise-peer-urls",
-    standard: DEFAULT_PEER_URL,
-    defaultHost,
-  });
+  const peer =
+    listenedPeerUrls(values) ??
+    replaceHost(values, {
+      listen: "listen-peer-urls",
+      advertise: "initial-advertise-peer-urls",
+      standard: DEFAULT_PEER_URL,
+      defaultHost,
+    });
   const client = replaceHost(values, {
     listen: "listen-client-urls",
     advertise: "advertise-client-urls",
@@ -53,7 +55,15 @@ export function settleUrls(values: FlagValues, defaultHost: string | undefined):
   };
 }
 
+/** With --join, a member advertises the addresses that it listens on, unless it is told others. */
+function listenedPeerUrls(values: FlagValues): ReturnType<typeof replaceHost> | undefined {
+  const urls = values.urls("listen-peer-urls");
+  const isImplied = values.differs("join") && !values.isGiven("initial-advertise-peer-urls");
+  return isImplied && !urls.some(isWildcard) ? { urls, replaced: false } : undefined;
+}
+
 function initialClusterText(values: FlagValues): string {
+  if (values.differs("join")) return "";
   const isFound = usesDiscovery(values) && !values.isGiven("initial-cluster");
   return isFound ? "" : values.text("initial-cluster");
 }

@@ -4,7 +4,7 @@ import { changedGates, gates } from "./feature-gates.js";
 import type { FlagValues } from "./flag-value.js";
 import { type FlagName, flags } from "./flags.js";
 import { configLimits } from "./limits.js";
-import type { ListenUrl } from "./listen-url.js";
+import { isWildcard, type ListenUrl } from "./listen-url.js";
 import type { Notice } from "./notice.js";
 import { ignoredInput } from "./sources/ignored-input.js";
 
@@ -12,6 +12,7 @@ import { ignoredInput } from "./sources/ignored-input.js";
 export interface Draft {
   readonly values: FlagValues;
   readonly initialCluster: string;
+  readonly advertisePeerUrls: readonly ListenUrl[];
   /** Undefined when --listen-client-urls was given without --advertise-client-urls. */
   readonly advertiseClientUrls: readonly ListenUrl[] | undefined;
 }
@@ -41,6 +42,7 @@ export function validate(draft: Draft, notices: Notice[]): string | undefined {
     checkListenUrls(values, notices) ??
     checkAdvertisedUrls(draft) ??
     checkBootstrap(draft) ??
+    checkJoin(draft, notices) ??
     checkTicks(values) ??
     (draft.advertiseClientUrls === undefined ? ADVERTISE_MISSING : undefined) ??
     checkCompactionMode(values.text("auto-compaction-mode")) ??
@@ -112,6 +114,28 @@ function checkBootstrap({ values, initialCluster }: Draft): string | undefined {
     return "--discovery-endpoints must not contain empty endpoints";
   }
   return undefined;
+}
+
+const REPLACED_BY_JOIN = [
+  "initial-cluster",
+  "initial-cluster-state",
+  "initial-cluster-token",
+  "discovery-endpoints",
+  "discovery-srv",
+] as const;
+
+function checkJoin({ values, advertisePeerUrls }: Draft, notices: Notice[]): string | undefined {
+  if (!values.differs("join")) return undefined;
+  // They do no harm, and may be left over in a cluster that began with them.
+  for (const flag of REPLACED_BY_JOIN.filter((name) => values.differs(name)))
+    notices.push(ignoredInput("flag has no effect beside --join", { flag }));
+  const cannotDial = (url: ListenUrl) =>
+    !isUnix(url) && (isWildcard(url) || url.host === "" || url.port === 0);
+  const listed = values.urls("join").find(cannotDial);
+  if (listed) return `--join has ${listed.href}: give each member's own address and port`;
+  const own = advertisePeerUrls.find(cannotDial);
+  const flag = own?.port === 0 ? "--listen-peer-urls" : "--initial-advertise-peer-urls";
+  return own && `--join needs a peer URL that others can call, not ${own.href}: give it in ${flag}`;
 }
 
 function checkTicks(values: FlagValues): string | undefined {

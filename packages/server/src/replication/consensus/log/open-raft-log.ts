@@ -104,7 +104,7 @@ export async function openRaftLog(
 export async function createJoiningRaftLog(
   options: ReplicationOptions,
   walDir: string,
-  { clusterId: cluster, self }: { readonly clusterId: ClusterId; readonly self: ClusterMember },
+  { clusterId: cluster, self }: { clusterId: ClusterId; self: Pick<ClusterMember, "id"> },
 ): Promise<OpenedRaftLog> {
   const writes = new LogWrites(options);
   const metadata = { memberId: self.id, clusterId: cluster };

@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, ServerResponse } from "node:http
 import { respondError } from "../../../shared/http/respond.js";
 import { serverLimits } from "../../../shared/limits.js";
 import { BEING_REPAIRED, REPAIR_PATH, REPAIR_STORE_PATH } from "../codec/repair-codec.js";
+import { type EmptyMember, serveWhileEmpty } from "./handlers/join-handlers.js";
 import { type DonationInbox, serveDonation } from "./handlers/repair-handlers.js";
 
 /**
@@ -13,6 +14,8 @@ import { type DonationInbox, serveDonation } from "./handlers/repair-handlers.js
  * respond.
  */
 export class StartingHandler {
+  /** Set while the member looks for a cluster to join. No request waits then. */
+  empty: EmptyMember | undefined;
   readonly #inbox: () => DonationInbox | undefined;
   readonly #waiting = new Map<IncomingMessage, ServerResponse>();
   #started: RequestListener | undefined;
@@ -24,6 +27,7 @@ export class StartingHandler {
 
   readonly handle: RequestListener = (request, response) => {
     if (this.#started !== undefined) this.#started(request, response);
+    else if (this.empty !== undefined) serveWhileEmpty(this.empty, { request, response });
     else if (request.url === "/members/hashkv") respondError(response, 503, "member is starting");
     else if (request.url === REPAIR_PATH)
       respondError(response, 503, this.#inbox() ? BEING_REPAIRED : "it has no store to give yet");

@@ -197,6 +197,7 @@ function toValue(flag: Flag, given: Given): FlagValue {
   }
   if (isIntegerType(flag.type) || flag.type === "duration") return toInteger(flag, given);
   if (isYamlList(flag)) return toList(flag, given);
+  if (flag.name === "join" && Array.isArray(found)) return fromText(flag, found.join());
   // Without quotes, YAML reads this flag's JSON as a mapping.
   const isJson = flag.name === "log-rotation-config-json" && typeOf(found) === "object";
   if (isJson) return JSON.stringify(found);

@@ -130,6 +130,9 @@ function isLost(flag: Known, asked: unknown, inForce: InForce): boolean {
       return isDataLost(String(asked), inForce, { isFirstStartLost: !values.differs(name) });
     case "name":
       return isDataLost(`${asked}.etcd`, inForce, { isFirstStartLost: false });
+    case "join":
+      // The member would found a cluster of its own.
+      return !values.differs(name) && !inForce.hasMember(dataDirOf(values));
     case "auth-token-ttl":
       return Number(asked) < values.number(name);
     case "bcrypt-cost":

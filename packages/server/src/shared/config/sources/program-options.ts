@@ -29,6 +29,12 @@ export interface ProgramOptions {
    * has no client listener, and opens a peer port only if `flags` has "listen-peer-urls".
    */
   readonly listenClientUrl?: string | false;
+  /**
+   * The peer URLs of the cluster's members, the same list for all of them. A member without data
+   * joins that cluster, takes its own former place in it, or founds it. Each member needs its own
+   * "name" and "listen-peer-urls" in `flags`.
+   */
+  readonly join?: string | readonly string[];
   /** Any other flag of the `kvorum` executable, without its dashes: `{ "max-txn-ops": 200 }`. */
   readonly flags?: Readonly<Partial<Record<FlagName | AnyText, FlagSetting>>>;
 }
@@ -49,6 +55,7 @@ const OWN_NAMES = [
   ["backend", "backend"],
   ["previousBackend", "previous-backend"],
   ["listenClientUrl", "listen-client-urls"],
+  ["join", "join"],
 ] as const;
 
 const FREE_PORT = "http://127.0.0.1:0";
@@ -74,7 +81,7 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
   for (const [name, setting] of withDefaults(settings)) {
     values.set(name, flagValue(flagNamed(name), setting, written.get(name) ?? name));
   }
-  if (!values.isGiven("initial-cluster") && !usesDiscovery(values)) {
+  if (!values.isGiven("initial-cluster") && !values.differs("join") && !usesDiscovery(values)) {
     const urls = values.urls("initial-advertise-peer-urls");
     const name = values.text("name");
     values.set("initial-cluster", urls.map(({ href }) => `${name}=${href}`).join(","));

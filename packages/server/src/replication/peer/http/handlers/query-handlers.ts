@@ -5,12 +5,11 @@ import { respond, respondError } from "../../../../shared/http/respond.js";
 import { membersToJson } from "../../codec/members-json.js";
 import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../../codec/renewals-codec.js";
 import { REPAIR_PATH } from "../../codec/repair-codec.js";
-import { peerLimits } from "../../limits.js";
-import { PeerError } from "../../peer-error.js";
 import type { LeaseRefusal, PeerHashResponse } from "../../peer-host.js";
-import { readBody } from "../http-call.js";
 import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
+import { decoded, readRequest, respondBytes } from "./bodies.js";
 import type { Exchange, HandlerParts } from "./exchange.js";
+import { JOIN_PATH, serveJoin } from "./join-handlers.js";
 import { refuseMethod, respondJsonError, respondToHistory } from "./raft-checks.js";
 import { serveRepairRequest } from "./repair-handlers.js";
 
@@ -21,6 +20,7 @@ const HANDLERS: ReadonlyMap<string, QueryHandler> = new Map<string, QueryHandler
   ["/members", serveMembers],
   ["/members/capacity", serveCapacity],
   ["/members/hashkv", serveHashKv],
+  [JOIN_PATH, serveJoin],
   [REPAIR_PATH, serveRepairRequest],
   ["/leases", serveLeaseKeepAlive],
   [RENEWALS_PATH, serveRenewals],
@@ -226,27 +226,6 @@ async function readLeaseRequest(exchange: Exchange): Promise<Buffer | undefined>
   return undefined;
 }
 
-async function readRequest({ request, response }: Exchange): Promise<Buffer | undefined> {
-  try {
-    return await readBody(request, peerLimits.requestBodyBytesMax);
-  } catch (error) {
-    response.setHeader("Connection", "close");
-    const isTooLarge = error instanceof PeerError && error.code === "TOO_LARGE";
-    if (isTooLarge) respondError(response, 413, "request body too large");
-    else respondError(response, 400, "error reading body");
-    return undefined;
-  }
-}
-
-function decoded<Request>(decode: () => Request, { response }: Exchange): Request | undefined {
-  try {
-    return decode();
-  } catch {
-    respondError(response, 400, "error unmarshalling request");
-    return undefined;
-  }
-}
-
 function refuseLease({ response }: Exchange, { kind }: LeaseRefusal, notPrimary: 400 | 500): void {
   if (kind === "not-found") respondError(response, 404, "lease not found");
   else if (kind === "not-primary") respondError(response, notPrimary, "not a primary lessor");
@@ -254,14 +233,6 @@ function refuseLease({ response }: Exchange, { kind }: LeaseRefusal, notPrimary:
 }
 
 const LEASE_TIMED_OUT = "waiting for node to catch up its applied index has timed out";
-
-function respondBytes({ response }: Exchange, body: Uint8Array): void {
-  response.writeHead(200, {
-    "Content-Type": "application/protobuf",
-    "Content-Length": body.length,
-  });
-  response.end(body);
-}
 
 async function serveDowngrade({ local, host }: HandlerParts, exchange: Exchange): Promise<void> {
   const { response } = exchange;

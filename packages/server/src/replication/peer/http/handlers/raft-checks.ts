@@ -63,13 +63,15 @@ export function rememberForm(parts: HandlerParts, { request: { headers } }: Exch
 /** Remembers where a sender can be reached that is not known as a member. */
 export function rememberSender(parts: HandlerParts, { request }: Exchange, fromHex?: string): void {
   const from = parseHexId(fromHex ?? headerOf(request.headers, "x-server-from"));
-  const urls = headerOf(request.headers, "x-peerurls").split(",");
-  if (from === undefined || from === 0n || !urls.every(isPeerUrl)) return;
+  const urls = senderUrls(request);
+  if (from === undefined || from === 0n || urls.length === 0) return;
   if (!parts.host.isRemoved(from)) parts.addRemote(from, urls);
 }
 
-function isPeerUrl(text: string): boolean {
-  return /^(https?|unixs?):\/\/[^/]+$/.test(text);
+/** The peer URLs that the sender names; none if one of them is malformed. */
+export function senderUrls({ headers }: Exchange["request"]): string[] {
+  const urls = headerOf(headers, "x-peerurls").split(",");
+  return urls.every((url) => /^(https?|unixs?):\/\/[^/]+$/.test(url)) ? urls : [];
 }
 
 /**

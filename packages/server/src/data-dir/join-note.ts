@@ -1,0 +1,42 @@
+// The note of a member that is joining or founding a cluster with --join; join.proto has its fields.
+import { joinpb } from "@kvorum/api";
+import type { FileSystem } from "@kvorum/base";
+import { type DataDirPaths, memberPath } from "./data-dir-paths.js";
+import { StorageError } from "./storage-error.js";
+
+interface Location {
+  readonly fs: FileSystem;
+  readonly dataDir: DataDirPaths;
+}
+
+/** Undefined if there is none. @throws StorageError "CORRUPT" */
+export async function readJoinNote({
+  fs,
+  dataDir,
+}: Location): Promise<joinpb.JoinNote | undefined> {
+  const path = memberPath(dataDir, "joining");
+  if ((await fs.stat(path)) === undefined) return undefined;
+  const bytes = await fs.readFile(path);
+  try {
+    return joinpb.JoinNote.decode(bytes);
+  } catch (cause) {
+    const remedy = "delete it, and promote this member by hand if it stays a learner";
+    throw new StorageError("CORRUPT", `${path} can't be read: ${remedy}`, { path, cause });
+  }
+}
+
+/** Replaces the note atomically, and resolves when it is durable. */
+export async function writeJoinNote(
+  { fs, dataDir }: Location,
+  note: Partial<joinpb.JoinNote>,
+): Promise<void> {
+  const path = memberPath(dataDir, "joining");
+  await fs.writeFile(`${path}.tmp`, joinpb.JoinNote.encode(joinpb.JoinNote.create(note)).finish());
+  await fs.rename(`${path}.tmp`, path);
+  await fs.syncDirectory(dataDir.memberDirectory);
+}
+
+export async function removeJoinNote({ fs, dataDir }: Location): Promise<void> {
+  await fs.remove(memberPath(dataDir, "joining"));
+  await fs.syncDirectory(dataDir.memberDirectory);
+}

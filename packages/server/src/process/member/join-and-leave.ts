@@ -1,0 +1,111 @@
+import { ApiError, apiError, apiErrorText } from "@kvorum/api";
+import { pause } from "@kvorum/base";
+import type { MemberParts } from "../../boot/open-member.js";
+import { removeJoinNote } from "../../data-dir/join-note.js";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";
+import { callerFor } from "../../replication/membership/conf-changes.js";
+import {
+  awaitFounders,
+  type JoinParts,
+  promoteSelf,
+} from "../../replication/membership/join/finish-join.js";
+import { Sponsor } from "../../replication/membership/join/sponsor.js";
+import { joinTiming } from "../../replication/membership/join/waiting.js";
+import type { MembershipParts } from "../../replication/membership/wire-membership.js";
+
+interface Wiring extends MembershipParts {
+  readonly consensus: Consensus;
+  readonly transfer: LeaderTransfer;
+}
+
+/** The changes of the membership that no operator asks for: joining, admitting and leaving. */
+export class JoinAndLeave {
+  /** Undefined without --join. */
+  readonly sponsor: Sponsor | undefined;
+  readonly #parts: MemberParts;
+  readonly #wiring: Wiring;
+  readonly #stopping = new AbortController();
+  /** Undefined once the member has finished its join, and without --join. */
+  #note: MemberParts["joinNote"];
+  /** Set from a call of `leave` on, unless it fails. */
+  #onLeft: (() => void) | undefined;
+
+  constructor(parts: MemberParts, wiring: Wiring) {
+    const { options, joinNote } = parts;
+    this.#parts = parts;
+    this.#wiring = wiring;
+    this.#note = options.joinUrls && joinNote;
+    const founderUrls = () => this.#note?.founderUrls ?? [];
+    const own = { member: options, founderUrls, signal: this.#stopping.signal };
+    this.sponsor = options.joinUrls && new Sponsor({ ...parts, ...wiring, ...own });
+  }
+
+  /** Whether the member waits for its promotion, or for the other members of a new cluster. */
+  get isJoining(): boolean {
+    return this.#note !== undefined;
+  }
+
+  /**
+   * Publishes the member, and resolves when it may serve. A joiner publishes only as a voter: a
+   * learner that has published is taken for one that stays a learner.
+   */
+  async finishJoin(publish: () => Promise<void>): Promise<void> {
+    const { options, disk, cluster, joinNote } = this.#parts;
+    const { signal } = this.#stopping;
+    const parts: JoinParts = { ...this.#wiring, member: options, cluster, signal };
+    if (this.#note?.staysLearner === false) await promoteSelf(parts);
+    await publish();
+    await awaitFounders(parts, this.#note?.founderUrls ?? []);
+    if (joinNote) await removeJoinNote({ fs: options.fs, dataDir: disk.dataDir });
+    this.#note = undefined;
+  }
+
+  /**
+   * Removes this member from its cluster, and resolves when it should stop.
+   * @throws Error if it is the last voter; ApiError if the cluster refuses or does not respond
+   */
+  async leave(): Promise<void> {
+    const { id } = this.#wiring.consensus.node;
+    if (this.#parts.cluster.voters().every((voter) => voter.id === id))
+      throw new Error("the last voter can't leave its cluster: stop it instead");
+    const { promise: left, resolve } = Promise.withResolvers<void>();
+    this.#onLeft = resolve;
+    try {
+      // A follower may never get the entry, and only hear that it was removed.
+      await Promise.race([left, this.#proposeRemoval()]);
+      await left;
+    } catch (error) {
+      this.#onLeft = undefined;
+      throw error;
+    }
+  }
+
+  /** Call it when the member has been removed. @returns whether `leave` has asked for that */
+  removed(): boolean {
+    this.#onLeft?.();
+    return this.#onLeft !== undefined;
+  }
+
+  stop(): void {
+    this.#stopping.abort(apiError("stopped"));
+  }
+
+  async #proposeRemoval(): Promise<void> {
+    const { consensus, transfer, membership } = this.#wiring;
+    const { clock } = this.#parts.options;
+    const caller = callerFor(clock, consensus.requestTimeoutMs);
+    await transfer.handOver();
+    for (;;) {
+      this.#stopping.signal.throwIfAborted();
+      try {
+        return void (await membership.remove(consensus.node.id, caller));
+      } catch (error) {
+        // --strict-reconfig-check counts a member only once it has been connected for a while.
+        const mayPass = error instanceof ApiError && error.message === apiErrorText("unhealthy");
+        if (!mayPass || caller.cancelled) throw error;
+      }
+      await pause(clock, joinTiming.retryMs, this.#stopping.signal);
+    }
+  }
+}

@@ -1,0 +1,63 @@
+// What a member does between its first entries and serving, if it has a note of a join.
+import { ApiError } from "@kvorum/api";
+import { pause } from "@kvorum/base";
+import type { Cluster } from "../../../shared/cluster/cluster.js";
+import type { Consensus } from "../../consensus/consensus.js";
+import type { ReplicationOptions } from "../../replication-options.js";
+import { callerFor } from "../conf-changes.js";
+import type { Membership } from "../membership.js";
+import { joinTiming, WaitLog } from "./waiting.js";
+
+export interface JoinParts {
+  readonly member: Pick<ReplicationOptions, "clock" | "logger" | "electionTimeoutMs">;
+  readonly cluster: Cluster;
+  readonly consensus: Pick<Consensus, "node" | "reads" | "requestTimeoutMs">;
+  readonly membership: Membership;
+  /** Aborted when the member stops. The functions then throw its reason. */
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Resolves once this member is a voter. It has caught up when it can apply all that is committed
+ * within an election time-out. That needs no help from the leader, which may be etcd.
+ */
+export async function promoteSelf(parts: JoinParts): Promise<void> {
+  const { member, cluster, consensus, membership, signal } = parts;
+  const { clock, electionTimeoutMs } = member;
+  const self = () => cluster.member(consensus.node.id);
+  const log = new WaitLog(member, "waiting to become a voter");
+  while (self()?.isLearner !== false) {
+    signal.throwIfAborted();
+    try {
+      const startMs = clock.nowMs();
+      await consensus.reads.catchUp();
+      if (self()?.isLearner && clock.nowMs() - startMs <= electionTimeoutMs)
+        return await membership.promoteSelf(callerFor(clock, consensus.requestTimeoutMs));
+      log.waits("it is catching up with the leader");
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      log.waits(error.message);
+    }
+    await pause(clock, joinTiming.retryMs, signal);
+  }
+}
+
+/**
+ * Resolves once most of a new cluster's listed members vote. If it served earlier, the loss of one
+ * disk could lose acknowledged writes, and leave every listed member empty.
+ * @param founderUrls a peer URL of each listed member; none if the cluster has served before
+ */
+export async function awaitFounders(
+  { member, cluster, signal }: JoinParts,
+  founderUrls: readonly string[],
+): Promise<void> {
+  const log = new WaitLog(member, "waiting for most of the members of --join to vote");
+  for (;;) {
+    signal.throwIfAborted();
+    const voting = cluster.voters().flatMap(({ peerUrls }) => peerUrls);
+    const missing = founderUrls.filter((url) => !voting.includes(url));
+    if (missing.length === 0 || missing.length < founderUrls.length / 2) return;
+    log.waits(`there is no voter at ${missing.join(", ")} yet`);
+    await pause(member.clock, joinTiming.retryMs, signal);
+  }
+}

@@ -1,0 +1,56 @@
+// GET /members/join tells whether a member is empty, and POST asks it for admission. The bodies are
+// the messages of join.proto. Members without --join respond with 404, as etcd does.
+import type { TLSSocket } from "node:tls";
+import { joinpb } from "@kvorum/api";
+import { isOfBrowser } from "../../../../shared/http/browser-request.js";
+import { respondError, respondNotFound } from "../../../../shared/http/respond.js";
+import { headerOf } from "../peer-headers.js";
+import { decoded, readRequest, respondBytes } from "./bodies.js";
+import type { Exchange, HandlerParts } from "./exchange.js";
+import { refuseMethod, senderUrls } from "./raft-checks.js";
+
+export const JOIN_PATH = "/members/join";
+
+/** A member with --join that has neither a WAL nor a store. */
+export interface EmptyMember {
+  /** Why it does not start yet. */
+  readonly reason: string;
+  presence(): joinpb.Presence;
+  /** A member of a cluster has sent a request, and may have named its peer URLs. */
+  called(peerUrls: readonly string[]): void;
+}
+
+/** At a running member. */
+export async function serveJoin({ host }: HandlerParts, exchange: Exchange): Promise<void> {
+  const { request, response } = exchange;
+  const sponsor = host.sponsor();
+  // A web page must not be able to enrol its own server.
+  if (sponsor === undefined || isOfBrowser(request)) return respondNotFound(response);
+  if (request.method === "GET") return respondPresence(exchange, sponsor.presence());
+  if (refuseMethod(exchange, "POST")) return;
+  const body = await readRequest(exchange);
+  const joiner = body && decoded(() => joinpb.JoinRequest.decode(body), exchange);
+  if (joiner === undefined) return;
+  if (joiner.id === 0n || joiner.name === "" || joiner.peerUrls.length === 0)
+    return respondError(response, 400, "a joiner needs an id, a name and a peer URL");
+  const hasCertificate = (request.socket as Partial<TLSSocket>).authorized === true;
+  const outcome = await sponsor.admit(joiner, { hasCertificate });
+  respondBytes(exchange, joinpb.JoinResponse.encode(outcome).finish());
+}
+
+/** Serves the whole peer port of an empty member. */
+export function serveWhileEmpty(member: EmptyMember, exchange: Exchange): void {
+  const { request, response } = exchange;
+  if (headerOf(request.headers, "x-etcd-cluster-id") !== "") member.called(senderUrls(request));
+  if (request.url === JOIN_PATH && request.method === "GET")
+    respondPresence(exchange, member.presence());
+  else {
+    // A body, which may be a snapshot, is not read.
+    response.setHeader("Connection", "close");
+    respondError(response, 503, "this member has no data, and is not part of a cluster yet");
+  }
+}
+
+function respondPresence(exchange: Exchange, presence: joinpb.Presence): void {
+  respondBytes(exchange, joinpb.Presence.encode(presence).finish());
+}
