@@ -14,6 +14,10 @@ const CRASH_POINTS = new Map([
   ["triggering snapshot", 0.01],
   ["added member", 0.02],
   ["removed member", 0.1],
+  ["founding a cluster, since no member of --join has data", 0.2],
+  ["joining a cluster", 0.15],
+  ["replacing a member that has lost its data", 0.25],
+  ["admitted a member", 0.05],
   ["sending the store for a repair", 0.15],
 ]);
 
@@ -39,18 +43,18 @@ export class Faults {
     });
   }
 
-  /** Whether `recoverAll` was called. */
+  /** Whether `end` or `recoverAll` was called. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
   /** Injects one fault. Earlier ones may still be in effect. */
-  inject(): void {
+  inject({ keepsMembers = false } = {}): void {
     const world = this.#world;
     const { network, machines, leader } = this.#cluster;
     const victim = (world.chance(0.5) ? leader : undefined) ?? world.pick(machines)!;
     const others = machines.filter((machine) => machine !== victim);
-    const draw = world.prng.below(100);
+    const draw = world.prng.below(keepsMembers ? 78 : 100);
     if (draw < 16) this.crash(victim);
     else if (draw < 19) for (const machine of machines) this.crash(machine);
     else if (draw < 30) victim.stop();
@@ -70,6 +74,11 @@ export class Faults {
   recoverSome(): void {
     if (this.#world.chance(0.5)) this.#cluster.network.heal();
     for (const machine of this.#cluster.machines) if (this.#world.chance(0.6)) machine.start();
+  }
+
+  /** There are no more crashes after it. */
+  end(): void {
+    this.#isOver = true;
   }
 
   /** Undoes all faults; there are no more after it. */

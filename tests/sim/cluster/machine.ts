@@ -86,7 +86,7 @@ interface Process {
 export class Machine {
   readonly url: string;
   readonly diskLatencyMsMax: number;
-  readonly node: SimulatedMember;
+  node: SimulatedMember;
   /** The member has learned that it was removed, and is not started again. */
   isRemoved = false;
   /** Its store was damaged, and no start has opened an intact one since. */
@@ -106,17 +106,7 @@ export class Machine {
     this.url = options.url;
     const { diskOf } = options;
     this.diskLatencyMsMax = diskOf?.diskLatencyMsMax ?? world.pick([1, 3, 3, 25])!;
-    this.node =
-      diskOf?.node ??
-      new SimulatedMember(
-        createPrng(world.prng.below(2 ** 32)),
-        {},
-        {
-          clock: world.clock,
-          diskLatencyMsMax: this.diskLatencyMsMax,
-          commitLatencyMs: world.pick([2, 20, 150])!,
-        },
-      );
+    this.node = diskOf?.node ?? this.#newDisk();
   }
 
   get isRunning(): boolean {
@@ -167,8 +157,17 @@ export class Machine {
     this.#world.note(this.url, () => `ends (${mode})`);
     this.#process?.transport?.kill();
     if (this.repair !== undefined) this.#network.inboxes.delete(this.url);
+    if (this.#options.member.joinUrls) this.#network.empties.delete(this.url);
     this.#process = undefined;
     this.node.crash(mode);
+  }
+
+  /** Ends the process, and replaces the disk by an empty one. */
+  wipe(): void {
+    this.crash("drop");
+    this.#world.note(this.url, () => "loses its disk");
+    this.node = this.#newDisk();
+    this.isRemoved = false;
   }
 
   /** Stops gracefully, as on SIGTERM. */
@@ -216,6 +215,14 @@ export class Machine {
   /** Whether damage that was done to the store accounts for an error. */
   explains(error: unknown): boolean {
     return this.isSuspect && (isCorruption(error) || DAMAGE_FOUND.test(messageOf(error)));
+  }
+
+  #newDisk(): SimulatedMember {
+    const { prng, clock } = this.#world;
+    const seeded = createPrng(prng.below(2 ** 32));
+    const commitLatencyMs = this.#world.pick([2, 20, 150])!;
+    const { diskLatencyMsMax } = this;
+    return new SimulatedMember(seeded, {}, { clock, diskLatencyMsMax, commitLatencyMs });
   }
 
   #opened(process: Process, member: Member): void {
@@ -293,6 +300,11 @@ export class Machine {
       logger: { debug: log, info: log, warn: log, error: log, fatal: log },
       peerClient: new SimulatedPeerClient(this.#world, this.#network, { url, clock, isAlive }),
       createTransport: (options) => this.#createTransport(process, options),
+      onEmpty: (empty) => {
+        if (!isAlive()) return;
+        if (empty === undefined) this.#network.empties.delete(url);
+        else this.#network.empties.set(url, empty);
+      },
       onFault: (error) => this.#exit(process, "reported a fault", error),
       onRemoved: () => {
         this.isRemoved = true;

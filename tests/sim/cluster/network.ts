@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import { type Clock, pause } from "@kvorum/base";
+import type { EmptyMember } from "../../../packages/server/src/replication/peer/http/handlers/join-handlers.js";
 import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/handlers/repair-handlers.js";
 import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/handlers/snapshot-body.js";
 import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
@@ -18,6 +19,8 @@ const RESET = new PeerError("UNREACHABLE", "connection reset");
 export interface Dialing {
   readonly url: string;
   readonly clock: Clock;
+  /** Its requests name its cluster. */
+  readonly isMember?: boolean;
 }
 
 /** Peer URLs. */
@@ -29,6 +32,8 @@ export class Network<Listener> {
   readonly listeners = new Map<string, Listener>();
   /** The processes that wait for a donor's store. Their peer port serves nothing else. */
   inboxes = new Map<string, DonationInbox>();
+  /** The processes that look for a cluster to join. Their peer port says only that. */
+  readonly empties = new Map<string, EmptyMember>();
   /** Another network with the same URLs. Its processes, while they run, get the requests of repairs. */
   former: Network<Listener> | undefined;
   /** The probability that a message, a request or a response is lost. */
@@ -92,6 +97,7 @@ export class Network<Listener> {
 
   /**
    * One request on a connection of its own. It may have been served even if it fails.
+   * @param serveEmpty for a request that an empty member responds to as well
    * @throws PeerError
    */
   async call<Result>(
@@ -99,6 +105,7 @@ export class Network<Listener> {
     url: string,
     serve: (listener: Listener) => Result | Promise<Result>,
     timeoutMs = 2 * RETRANSMIT_MS,
+    serveEmpty?: (member: EmptyMember) => Result,
   ): Promise<Result> {
     const { clock } = this.#world;
     return new Promise<Result>((resolve, reject) => {
@@ -116,6 +123,12 @@ export class Network<Listener> {
         const waitMs = this.isCut(from.url, url) ? RETRANSMIT_MS : 0;
         await pause(clock, waitMs + this.delayMs());
         if (this.isCut(from.url, url)) return;
+        const empty = this.empties.get(url);
+        if (from.isMember) empty?.called([from.url]);
+        if (empty && serveEmpty && !this.#world.chance(this.lossRate)) {
+          const value = serveEmpty(empty);
+          return respond(() => resolve(value));
+        }
         const listener = this.listeners.get(url);
         if (listener === undefined || this.#world.chance(this.lossRate)) return reset();
         const value = await serve(listener);

@@ -1,4 +1,5 @@
-import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import { joinpb } from "@kvorum/api";
+import { type ClusterId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import {
   decodeMessage,
@@ -73,6 +74,26 @@ export class SimulatedPeerClient extends PeerClient {
     token: string | undefined,
   ): Promise<PromoteResponse> {
     return this.#ask(target, ({ host }) => host.promote(id, token));
+  }
+
+  override async getPresence({ url, timeoutMs, signal }: Target, clusterId?: ClusterId) {
+    const { encode, decode } = joinpb.Presence;
+    const response = this.#network.call(
+      { ...this.#from, isMember: clusterId !== undefined },
+      url,
+      ({ host }) => encode(host.sponsor()!.presence()).finish(),
+      timeoutMs,
+      (empty) => encode(empty.presence()).finish(),
+    );
+    return decode(await unlessAborted(response, signal)).state!;
+  }
+
+  override async postJoin(target: Target, request: joinpb.JoinRequest) {
+    const received = joinpb.JoinRequest.decode(joinpb.JoinRequest.encode(request).finish());
+    const response = this.#ask(target, ({ host }) =>
+      host.sponsor()!.admit(received, { hasCertificate: false }),
+    );
+    return (await unlessAborted(response, target.signal)).outcome!;
   }
 
   override askDonor(

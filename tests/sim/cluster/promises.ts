@@ -23,7 +23,8 @@ interface Promised {
  */
 export class Promises {
   readonly #world: World;
-  readonly #promised = new Map<Machine, Promised>();
+  /** By peer URL and member id, so a promise outlasts its disk unless the id changes. */
+  readonly #promised = new Map<string, Promised>();
   readonly #applied = new Map<LogIndex, { readonly term: Term; readonly text: string }>();
   #appliedIndexMax: LogIndex;
 
@@ -45,13 +46,14 @@ export class Promises {
   }
 
   #of(machine: Machine): Promised {
-    const promised = this.#promised.get(machine) ?? {
+    const key = `${machine.url} ${machine.member!.id}`;
+    const promised = this.#promised.get(key) ?? {
       term: 0,
       vote: 0n,
       entries: [],
       leaderTerm: 0,
     };
-    this.#promised.set(machine, promised);
+    this.#promised.set(key, promised);
     return promised;
   }
 

@@ -137,7 +137,7 @@ interface Run {
  * Waits until all members serve from intact stores and have applied the same entries, then compares
  * their states.
  */
-async function converge(run: Run): Promise<"converged" | "stranded"> {
+export async function converge(run: Run): Promise<"converged" | "stranded"> {
   const { world, cluster, watches, clients, faults, repairs } = run;
   const healedMs = world.clock.nowMs();
   const endMs = healedMs + CONVERGE_MS;
@@ -173,7 +173,7 @@ async function converge(run: Run): Promise<"converged" | "stranded"> {
   throw stuck(cluster, `has not converged ${CONVERGE_MS} ms after its last fault`);
 }
 
-function stuck({ machines }: SimulatedCluster, what: string): Error {
+export function stuck({ machines }: SimulatedCluster, what: string): Error {
   return new Error(`the cluster ${what}:\n${machines.map(describe).join("\n")}`);
 }
 

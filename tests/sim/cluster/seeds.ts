@@ -10,6 +10,8 @@ const SEARCHED_SEEDS_MAX = 100;
 
 export interface Suite extends Omit<SeedOptions, "trace"> {
   readonly name: string;
+  /** Default: `runSeed`. */
+  readonly run?: typeof runSeed;
   /** The number of seeds of the default run. */
   readonly seeds: number;
   /** What the default run must reach; otherwise it would pass without testing these. */
@@ -63,8 +65,9 @@ export function describeSeeds(suite: Suite): void {
       const { path } = suite.replayed;
       const seed = await runs.seedReaching(path, (each) => sizeOf(each, suite) === size);
       const [first, second]: [string[], string[]] = [[], []];
-      await runSeed(seed, { ...suite, trace: first });
-      await runSeed(seed, { ...suite, trace: second });
+      const { run = runSeed } = suite;
+      await run(seed, { ...suite, trace: first });
+      await run(seed, { ...suite, trace: second });
       expect(first.some((line) => line.endsWith(`reached ${path}`))).toBe(true);
       const at = first.findIndex((line, i) => line !== second[i]);
       expect(second[at], `line ${at} of the trace`).toBe(first[at]);
@@ -86,7 +89,8 @@ class Runs {
     const { KVORUM_TRACE } = process.env;
     const trace = KVORUM_TRACE === undefined ? undefined : [];
     try {
-      this.#reachedBySeed.set(seed, await runSeed(seed, { ...this.#suite, trace }));
+      const { run = runSeed } = this.#suite;
+      this.#reachedBySeed.set(seed, await run(seed, { ...this.#suite, trace }));
     } finally {
       if (trace !== undefined) writeFileSync(KVORUM_TRACE!, trace.join("\n"));
     }

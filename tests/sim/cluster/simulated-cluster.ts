@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly size: number;
   /** Makes most WALs short, so that most repairs need a donor, and the scrubs frequent. */
   readonly hasDamage: boolean;
+  /** All machines run with --join, which lists the first ones. */
+  readonly hasJoin?: boolean;
   /** A stopped machine of another cluster, whose disk the first machine takes over. */
   readonly diskOf?: Machine;
 }
@@ -42,7 +44,7 @@ export class SimulatedCluster {
   #members: { readonly urls: readonly string[]; readonly index: number };
   #urls = 0;
 
-  constructor(world: World, { size, hasDamage, diskOf }: ClusterOptions) {
+  constructor(world: World, { size, hasDamage, hasJoin, diskOf }: ClusterOptions) {
     this.#world = world;
     this.network = new Network(world, world.pick([0.5, 2, 20])!);
     this.settings = {
@@ -61,6 +63,17 @@ export class SimulatedCluster {
       ...(hasDamage && { walSegmentBytes: 1_024, walsMax: world.pick([1, 1, 1, 3, 1_000])! }),
     };
     this.#members = { urls: Array.from({ length: size }, () => this.newUrl()), index: size };
+    if (hasJoin) {
+      const learnersMax = world.pick([1, 1, 2])!;
+      const strictReconfigCheck = world.chance(0.7);
+      this.settings = {
+        ...this.settings,
+        joinUrls: this.#members.urls,
+        learnersMax,
+        strictReconfigCheck,
+      };
+      this.#members = { urls: this.#members.urls, index: 0 };
+    }
     for (const url of this.#members.urls) this.#addMachine(url, "new", diskOf);
   }
 
@@ -83,6 +96,11 @@ export class SimulatedCluster {
 
   newUrl(): string {
     return `http://127.0.0.1:${++this.#urls}`;
+  }
+
+  /** A further machine, which is no member and waits to be started. */
+  addMachine(): Machine {
+    return this.#addMachine(this.newUrl(), "existing");
   }
 
   /** Learns the members, and starts a machine for each one that was added, as an operator would. */

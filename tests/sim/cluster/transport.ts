@@ -51,6 +51,7 @@ interface Remote {
 export class SimulatedTransport implements MemberTransport {
   readonly url: string;
   readonly clock: Clock;
+  readonly isMember = true;
   readonly host: PeerHost;
   readonly options: Options;
   readonly #world: World;
@@ -241,7 +242,9 @@ export class SimulatedTransport implements MemberTransport {
   #greeting(remote: Remote) {
     const announced = this.host.history.announce(remote.id);
     return (other: SimulatedTransport) =>
-      other.host.history.respond(this.options.memberId, announced);
+      other.options.clusterId === this.options.clusterId
+        ? other.host.history.respond(this.options.memberId, announced)
+        : { announcement: "", isRefused: true };
   }
 
   async #dial(remote: Remote): Promise<void> {
@@ -256,7 +259,9 @@ export class SimulatedTransport implements MemberTransport {
     const greet = this.#greeting(remote);
     const serve = (other: SimulatedTransport) => {
       const { announcement, isRefused } = greet(other);
-      // Another cluster may have another member at that URL.
+      if (!isRefused && other.host.isRemoved(this.options.memberId))
+        return { announcement, said: "removed" };
+      // There may be another member at that URL.
       const isOurs = !isRefused && other.options.memberId === remote.id;
       return { announcement, said: isOurs ? other.#accept(this, stream, receipt) : "refused" };
     };
@@ -278,7 +283,6 @@ export class SimulatedTransport implements MemberTransport {
   /** The counterpart of `serveStream`. */
   #accept(reader: SimulatedTransport, stream: Stream, receipt: string) {
     const { memberId } = reader.options;
-    if (this.host.isRemoved(memberId)) return "removed";
     const remote = this.#remote(memberId, reader.url);
     if (!remote?.isPeer) return "unknown";
     if (remote.outgoing?.hasMessagesInFlight) this.host.reportUnreachable(memberId);
