@@ -27,15 +27,19 @@ async function serve() {
   const server = await startEmbedded({
     dataDir: join(folder, name),
     listenClientUrl: false,
-    flags: {
-      name,
-      "listen-peer-urls": urlOf(name),
-      "initial-cluster": NAMES.map((member) => `${member}=${urlOf(member)}`).join(","),
-    },
+    join: NAMES.map(urlOf),
+    flags: { name, "listen-peer-urls": urlOf(name) },
   });
   const stop = () => server.stop().then(() => process.exit());
   process.on("SIGINT", stop).on("SIGTERM", stop);
+  // Two members already serve, but only three survive the kill.
+  while ((await countVoters(server.client)) < NAMES.length) await sleep(200);
   await Promise.all([forever(lead, server.client), forever(work, server.client)]);
+}
+
+async function countVoters(client) {
+  const { members } = await client.cluster.memberList({ serializable: true });
+  return members.filter(({ isLearner }) => !isLearner).length;
 }
 
 /** A call may fail while the cluster elects a Raft leader. Both tasks are safe to begin again. */

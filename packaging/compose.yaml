@@ -16,10 +16,10 @@ x-member: &member
   # A graceful stop takes at most 23 seconds.
   stop_grace_period: 30s
 
-# Read only at the first start. Later, change the members with `kvorumctl member`.
+# A member with an empty volume joins these members, takes its former place, or founds the cluster.
 x-cluster: &cluster
-  ETCD_INITIAL_CLUSTER: kvorum-1=http://kvorum-1:2380,kvorum-2=http://kvorum-2:2380,kvorum-3=http://kvorum-3:2380
-  ETCD_INITIAL_CLUSTER_TOKEN: kvorum
+  KVORUM_JOIN: http://kvorum-1:2380,http://kvorum-2:2380,http://kvorum-3:2380
+  ETCD_AUTO_COMPACTION_MODE: space
 
 services:
   kvorum-1:

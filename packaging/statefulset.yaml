@@ -31,9 +31,10 @@ metadata:
   name: kvorum
 spec:
   serviceName: kvorum
-  # This does not change the membership: see `kvorumctl member`.
+  # A further pod joins by itself, if the certificate has its name. Before you lower this, run
+  # `kvorumctl member remove POD` for each pod that goes, and afterwards delete its volume claim.
   replicas: 3
-  # The first pod alone has no quorum, and would never become ready.
+  # No cluster is founded before all pods in KVORUM_JOIN run.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }
@@ -69,11 +70,11 @@ spec:
             - { name: DOMAIN, value: "kvorum.$(NAMESPACE).svc" }
             - { name: ETCD_ADVERTISE_CLIENT_URLS, value: "https://$(ETCD_NAME).$(DOMAIN):2379" }
             - { name: ETCD_INITIAL_ADVERTISE_PEER_URLS, value: "https://$(ETCD_NAME).$(DOMAIN):2380" }
-            # These three are read only by a member with an empty volume.
-            - name: ETCD_INITIAL_CLUSTER
-              value: kvorum-0=https://kvorum-0.$(DOMAIN):2380,kvorum-1=https://kvorum-1.$(DOMAIN):2380,kvorum-2=https://kvorum-2.$(DOMAIN):2380
-            - { name: ETCD_INITIAL_CLUSTER_STATE, value: new }
-            - { name: ETCD_INITIAL_CLUSTER_TOKEN, value: "$(DOMAIN)" }
+            # A pod with an empty volume joins these, takes its former place, or founds the cluster.
+            - name: KVORUM_JOIN
+              value: https://kvorum-0.$(DOMAIN):2380,https://kvorum-1.$(DOMAIN):2380,https://kvorum-2.$(DOMAIN):2380
+            # Drops the oldest revisions before the store fills up.
+            - { name: ETCD_AUTO_COMPACTION_MODE, value: space }
             # The kubelet has no client certificate. This port serves only probes and metrics.
             - { name: ETCD_LISTEN_METRICS_URLS, value: "http://0.0.0.0:2381" }
             # Clients and peers must present a certificate from the CA in ca.crt.

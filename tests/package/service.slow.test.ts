@@ -145,12 +145,9 @@ test("the StatefulSet's members form one cluster, with mutual TLS", () => {
 
 function expectOneCluster(environments: readonly Record<string, string>[]) {
   const configs = environments.map((env) => configOf(argumentsOf([], env), env));
-  const members = configs.map(
-    ({ member, clustering }) => `${member.name}=${clustering.advertisePeerUrls[0]?.href}`,
-  );
-  expect(configs.map(({ clustering }) => clustering.initialCluster)).toEqual(
-    Array(3).fill(members.join()),
-  );
+  const urls = configs.flatMap(({ clustering }) => clustering.advertisePeerUrls);
+  expect(configs.map(({ clustering }) => clustering.joinUrls)).toEqual(Array(3).fill(urls));
+  for (const { compaction } of configs) expect(compaction.autoCompaction.mode).toBe("space");
   return configs;
 }
 

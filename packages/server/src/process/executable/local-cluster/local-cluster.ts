@@ -46,6 +46,7 @@ class LocalCluster {
 
   async run(): Promise<void> {
     this.#listenForSignals();
+    process.stdout.write("Starting the members. A new cluster takes about ten seconds to form.\n");
     while (!this.#isStopping && nodeClock.nowMs() < this.#readyByMs) {
       const healths = await Promise.all(
         this.#members.map(({ client }) => isOk(`${client}/health`)),
@@ -136,7 +137,6 @@ class LocalCluster {
 
 function argsOf({ engines, memberArgs }: ClusterSettings, urls: readonly Urls[], i: number) {
   const { client, peer } = urls[i]!;
-  const members = urls.map((each, j) => `infra${j}=${each.peer}`).join(",");
   const engine = engines[i];
   const quiet = ["--log-format", "console", "--log-level", "warn"];
   return [
@@ -144,7 +144,7 @@ function argsOf({ engines, memberArgs }: ClusterSettings, urls: readonly Urls[],
     ...(engine === undefined ? [] : ["--backend", engine]),
     ...["--listen-client-urls", client, "--advertise-client-urls", client],
     ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-    ...["--initial-cluster", members, "--initial-cluster-token", "kvorum-cluster"],
+    ...["--join", urls.map((each) => each.peer).join(",")],
     ...(isLogSet(memberArgs, process.env) ? [] : quiet),
     ...memberArgs,
   ];
