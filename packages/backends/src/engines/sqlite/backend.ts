@@ -38,7 +38,7 @@ import {
   SQLITE_VACUUM_WAL_BYTES_MAX,
   SQLITE_VIEW_WAL_BYTES_MAX,
 } from "./limits.js";
-import type { Committer, ViewParameters } from "./messages.js";
+import type { Committer, ViewParameters, WorkDone } from "./messages.js";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,
@@ -248,7 +248,14 @@ export class SqliteBackend implements FastBackend {
     const host: DefragmentHost = {
       directory: dirname(this.#file),
       stat: () => this.#stat,
-      ask: (work) => this.#write(() => this.#committer.ask(work)),
+      ask: async (work) => {
+        let asked: Promise<WorkDone> | undefined;
+        await this.#write(() => {
+          asked = this.#committer.ask(work);
+          return asked;
+        });
+        return asked!;
+      },
       awaitWalSpace: (report) => this.#awaitWalSpace(report),
       finish: () => {
         this.#owesCheckpoint = this.#lifecycle.viewCount > 0;

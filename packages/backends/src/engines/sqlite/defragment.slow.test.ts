@@ -109,3 +109,19 @@ test("what it frees beside a view is given back behind that, without a write", a
   expect(sizeOf("") + sizeOf("-wal")).toBeLessThanOrEqual(before.sizeInUseBytes);
   await store.close();
 });
+
+test.each([100, 1_000])("half-empty pages of %d-byte values are repacked", async (valueBytes) => {
+  const store = await engine.open({ directory: mkdtempSync(join(directory, "sparse-")) });
+  const puts = Array.from(
+    { length: 3_000_000 / valueBytes },
+    (_, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value: Buffer.alloc(valueBytes, i) }),
+  );
+  await store.commit(puts);
+  const fullBytes = store.stat().sizeInUseBytes;
+  await store.commit(puts.filter((_, i) => i % 2).map((op) => ({ ...op, value: undefined })));
+  const records = await collectNow(store, "key");
+  await store.defragment(() => {});
+  expect(store.stat().sizeBytes).toBeLessThan(0.6 * fullBytes);
+  expect(await collectNow(store, "key")).toEqual(records);
+  await store.close();
+});

@@ -4,6 +4,17 @@
  */
 export const SQLITE_VACUUM_STEP_BYTES = 2 << 20;
 
+/**
+ * The records that one step rewrites, and the fraction of their size that this must free. After a
+ * step that frees less, a large store skips some steps. Source: all would take a minute per GB.
+ */
+export const SQLITE_REPACK = {
+  stepBytes: 512 << 10,
+  gainMin: 0.05,
+  bytesPerSkippedStep: 32 << 20,
+  skippedStepsMax: 15,
+} as const;
+
 /** The WAL size above which those steps wait for views to close, and how often they poll. */
 export const SQLITE_VACUUM_WAL_BYTES_MAX = 32 << 20;
 export const SQLITE_VACUUM_WAIT_MS = 50;

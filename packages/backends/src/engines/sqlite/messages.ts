@@ -11,13 +11,20 @@ export interface WriterData extends SqliteSettings {
 export type Work =
   /** The worker responds when the store is open. */
   | "open"
+  /** Rewrites one step of half-empty pages, after this key. */
+  | { readonly repackAfter: Uint8Array }
   /** Gives one step of free pages back. */
   | "vacuum"
   /** Checkpoints the WAL, and truncates both it and the file. */
   | "checkpoint";
 
 /** Every response is the size of the store after it. */
-export type Committer = CommitThread<Work, BackendStat>;
+export interface WorkDone extends BackendStat {
+  /** Where the next step of a repacking begins, if there is one. */
+  readonly repackAfter?: Uint8Array | undefined;
+}
+
+export type Committer = CommitThread<Work, WorkDone>;
 
 /** What a view in the scanning thread needs from the store. */
 export interface ViewParameters {

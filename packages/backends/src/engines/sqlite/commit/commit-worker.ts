@@ -18,9 +18,10 @@ import {
   SQLITE_VACUUM_STEP_BYTES,
   SQLITE_WAL_BYTES,
 } from "../limits.js";
-import type { Work, WriterData } from "../messages.js";
+import type { Work, WorkDone, WriterData } from "../messages.js";
 import { prepareTables, SPLIT_BUCKET } from "../tables.js";
 import { Checkpoints } from "./checkpoints.js";
+import { repack } from "./repack.js";
 import { openPackedWriter, type PackedWriter } from "./table-writer.js";
 
 /** The commit thread, which has the only connection that writes. */
@@ -47,7 +48,7 @@ let cacheKib = SQLITE_CACHE_KIB;
 let hintsDescriptor: number | undefined;
 let pagedTables: PagedTables | undefined;
 
-serveCommits<Work, BackendStat>(port, file, {
+serveCommits<Work, WorkDone>(port, file, {
   commit(packed) {
     writer ??= openWriter();
     writer.checkpoints.around(() => applyPacked(writer!, packed), packed.length);
@@ -58,6 +59,7 @@ serveCommits<Work, BackendStat>(port, file, {
   work(work) {
     writer ??= openWriter();
     writer.checkpoints.refuseAfterFailure();
+    if (typeof work === "object") return repackStep(writer, work.repackAfter);
     maintain(writer, work);
     return statOf(writer);
   },
@@ -76,6 +78,14 @@ function fitCache(connection: Connection, { sizeBytes }: BackendStat): void {
   const fitting = wanted === SQLITE_CACHE_KIB && sizeBytes < belowBytes ? kib : wanted;
   if (fitting !== cacheKib) connection.pragma(`cache_size = -${fitting}`);
   cacheKib = fitting;
+}
+
+function repackStep(writer: Writer, after: Uint8Array): WorkDone {
+  let repackAfter: Uint8Array | undefined;
+  writer.checkpoints.around(() => {
+    repackAfter = repack(writer.connection, after, () => statOf(writer).sizeInUseBytes);
+  });
+  return { ...statOf(writer), repackAfter };
 }
 
 function maintain(writer: Writer, work: Work): void {
