@@ -81,7 +81,7 @@ export async function recordHistory({ options, disk, opened, history }: Parts): 
  * Equal for all members that were restored alike, by whichever tool. So it leaves out the members,
  * what a compaction may have removed by now, and the leases' TTLs, which depend on flags.
  */
-async function originOf(opened: OpenedStore, signal: AbortSignal | undefined): Promise<Origin> {
+export async function originOf(opened: OpenedStore, signal?: AbortSignal): Promise<Origin> {
   const { store, buffered, auth } = opened;
   const { hash, compactRevision } = await store.hashKv(0, waiterOf(signal));
   const sha = createHash("sha256").update(

@@ -8,8 +8,9 @@ import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
 import { assert, type Clock, type FileSystem, type LogIndex, type Term, turn } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
 import { decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
+import { originOf } from "../../boot/open-history.js";
 import type { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { encodeHistory } from "../../data-dir/history/history.js";
+import { encodeHistory, type Origin } from "../../data-dir/history/history.js";
 import {
   type Position,
   readPosition,
@@ -239,6 +240,11 @@ export class OfflineStore implements Replica {
     if (put ?? deleteRange ?? txn ?? other?.leaseRevoke) return "revision";
     if (other?.authEnable) return this.#opened.auth.isEnabled ? "other" : "authEnable";
     return USER_CHANGES.some((request) => other?.[request]) ? "users" : "other";
+  }
+
+  /** The origin of a history that begins with this store. */
+  origin(signal?: AbortSignal): Promise<Origin> {
+    return originOf(this.#opened, signal);
   }
 
   async digest(): Promise<Record<string, string>> {

@@ -56,6 +56,8 @@ export class MemberWal {
   /** The log's last entry, committed or not. */
   readonly lastIndex: LogIndex;
   readonly history: History;
+  /** The history as last saved. Unlike `history`, it has the revision at which each term began. */
+  readonly savedHistory: History | undefined;
   /** The members that the newest .snap file names as removed. */
   readonly removed: readonly MemberId[];
   readonly #paths: DataDirPaths;
@@ -87,6 +89,7 @@ export class MemberWal {
     this.snapshots = summary.snapshots.filter(({ index }) => index >= this.base.index);
     this.lastIndex = summary.lastIndex;
     this.history = summary.history;
+    this.savedHistory = summary.savedHistory;
     this.removed = membership?.removed ?? [];
     this.#snapMembers = membership?.members ?? [];
     this.#confChanges = entries

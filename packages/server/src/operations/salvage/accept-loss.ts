@@ -19,11 +19,13 @@ const DEFAULT_PEER_URL = "http://localhost:2380";
 
 /**
  * Starts a new history from the data that is left, with this member as the cluster's only one.
+ * @param knownRevision as in `Evidence`
  * @returns the path of the old data directory; undefined if the loss was not approved
  */
 export async function acceptLoss(
   member: Salvage,
   store: CompletedStore,
+  knownRevision: number,
 ): Promise<string | undefined> {
   const { own, stores, clock, approve } = member;
   const { base, taken } = store;
@@ -41,7 +43,7 @@ export async function acceptLoss(
   const staged = StagedStore.for(member, "salvage", 1);
   const replacement = base === own ? undefined : base.name;
   const wholeLog = await readSalvageLog(member, { index: 0, term: 0 });
-  const parts = { store, stores, log, wholeLog, otherMembers, clock, cluster };
+  const parts = { store, stores, log, wholeLog, otherMembers, knownRevision, clock, cluster };
   const evidence = await withNewHistory(member, parts, async (losses, view) => {
     if (!approve({ kind: "loss", replacement, taken, losses, otherMembers })) return undefined;
     const begun = await beginRepair(member, { error: SALVAGE_REASON, timeMs: clock.wallMs() });

@@ -74,7 +74,8 @@ export async function withNewHistory<Result>(
   try {
     for await (const { data, index } of log.entries()) await copy.apply(data, index);
     // Each lost entry may have made a revision.
-    const latest = copy.revision + (log.gap ? log.gap.last - log.gap.first + 1 : 0);
+    const replayed = copy.revision + (log.gap ? log.gap.last - log.gap.first + 1 : 0);
+    const latest = Math.max(replayed, evidence.knownRevision);
     const content = await foundingContent(await copy.committed(), { cluster, latest });
     const losses: Losses = {
       ...lostRevisions,

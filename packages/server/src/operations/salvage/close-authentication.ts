@@ -37,6 +37,8 @@ export interface Evidence {
   /** All entries that the WAL still has. */
   readonly wholeLog: SalvageLog;
   readonly otherMembers: number;
+  /** The highest revision that any store or the WAL shows the history to have reached. */
+  readonly knownRevision: number;
   readonly clock: Clock;
 }
 

@@ -14,6 +14,8 @@ export interface CompletedRevisions {
   readonly missingRevisions: number | undefined;
   /** Whether the digest proves that exactly the revisions of the damaged records are missing. */
   readonly isDamageKnown: boolean;
+  /** The revision of the base's last intact record, or of its compaction if that is higher. */
+  readonly lastRevision: number;
   /** For each record that was taken, the store that it came from. */
   readonly givers: readonly Survey[];
   /**
@@ -77,7 +79,9 @@ export async function completeRevisions(
     throw new StorageError("IO", `${what}. Copy it to a sound disk, and salvage the copy`);
   }
   const missingRevisions = base.digest && base.digest.count("key") - expected.count("key");
-  return { isWhole: own.isWhole(taken), missingRevisions, isDamageKnown, givers, revisions };
+  const lastRevision = Math.max(own.lastMain, base.compactRevision);
+  const isWhole = own.isWhole(taken);
+  return { isWhole, missingRevisions, isDamageKnown, lastRevision, givers, revisions };
 }
 
 /**

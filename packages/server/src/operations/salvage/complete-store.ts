@@ -9,7 +9,7 @@ import type { Records, Survey } from "./survey.js";
 
 export interface CompletedStore
   extends Content,
-    Pick<CompletedRevisions, "missingRevisions" | "isDamageKnown"> {
+    Pick<CompletedRevisions, "missingRevisions" | "isDamageKnown" | "lastRevision"> {
   readonly base: Survey;
   /** The buckets that may still differ from what the store had. */
   readonly incomplete: readonly Bucket[];

@@ -83,5 +83,9 @@ async function salvage(member: Salvage): Promise<string | undefined> {
     (left, right) => gapOf(left) - gapOf(right) || left.incomplete.length - right.incomplete.length,
   );
   if (best === undefined) throw unreadableStore(new Error("its WAL has lost entries, too"));
-  return acceptLoss(member, best);
+  const knownRevision = Math.max(
+    ...completed.map(({ lastRevision }) => lastRevision),
+    ...[wal?.savedHistory, own?.history].flatMap((it) => it?.epochs ?? []).map((it) => it.revision),
+  );
+  return acceptLoss(member, best, knownRevision);
 }
