@@ -26,13 +26,13 @@ function openValueCache(isScan: boolean): Opened {
   return { cache, read };
 }
 
-function openLatest(): Opened {
+function openLatest(value = VALUE): Opened {
   const cache = new LatestRecords(LIMIT_BYTES);
   const read = (id: number): boolean => {
     const key = Buffer.from(`key ${id}`);
     if (cache.find(key, 0, key.length)) return true;
     const fields = { createRevision: 1, modRevision: 1, version: 1, lease: 0n };
-    cache.add(key, encodeKeyValue({ key, value: VALUE, ...fields }));
+    cache.add(key, encodeKeyValue({ key, value, ...fields }));
     return false;
   };
   return { cache, read };
@@ -47,7 +47,7 @@ function missesOf({ read }: Opened, count: number, idOf: (i: number) => number):
 describe.each([
   ["lists", () => openValueCache(true)],
   ["reads by revision", () => openValueCache(false)],
-  ["gets", openLatest],
+  ["gets", () => openLatest()],
 ])("the cache of %s", (_, open) => {
   test("stays small for records that are read once, also beside a hot set", () => {
     const opened = open();
@@ -70,5 +70,24 @@ describe.each([
     missesOf(opened, 8 * FITTING, () => prng.below(2 * FITTING));
     expect(opened.cache.usedBytes).toBeGreaterThan(LIMIT_BYTES / 2);
     expect(opened.cache.usedBytes).toBeLessThanOrEqual(LIMIT_BYTES);
+  });
+});
+
+describe("gets of long records", () => {
+  const fitting = FITTING / 5;
+  const open = () => openLatest(Buffer.alloc(5 * VALUE.length));
+
+  test("keep a part of a cycle that is larger than the cache", () => {
+    const opened = open();
+    const cycle = 3 * fitting;
+    missesOf(opened, 3 * cycle, (i) => i % cycle);
+    expect(missesOf(opened, cycle, (i) => i)).toBeLessThan(cycle - fitting);
+  });
+
+  test("replace what a full cache holds once they are repeated", () => {
+    const opened = open();
+    missesOf(opened, 9 * fitting, (i) => i % (3 * fitting));
+    missesOf(opened, 3 * fitting, (i) => 1e6 + (i % fitting));
+    expect(missesOf(opened, fitting, (i) => 1e6 + i)).toBeLessThan(fitting / 20);
   });
 });

@@ -4,6 +4,7 @@ import type { LiveEntry } from "../key-index/tree-index.js";
 import type { RecordLocation } from "../record/record-arena.js";
 import { MAPPED_BYTES } from "../record/slab.js";
 import { CacheGrowth } from "./cache-growth.js";
+import { RepeatedReads } from "./repeated-reads.js";
 
 /**
  * A cache of the newest records of recently changed or read keys, looked up by the key's bytes. A
@@ -32,6 +33,7 @@ export class LatestRecords {
   /** Adding a key without its record never raises the count above this. */
   readonly #aloneMax: number;
   readonly #growth: CacheGrowth;
+  readonly #repeats: RepeatedReads;
   #ring: Buffer = EMPTY;
   /** Where the ring wraps. Its buffer may be longer. */
   #ringBytes = 0;
@@ -63,6 +65,7 @@ export class LatestRecords {
   constructor(bytesMax: number) {
     this.#ringBytesMax = Math.floor(bytesMax / ENTRY_ALIGN) * ENTRY_ALIGN;
     this.#growth = new CacheGrowth(this.#ringBytesMax);
+    this.#repeats = new RepeatedReads(this.#ringBytesMax);
     this.#aloneMax = Math.max(2, Math.floor(bytesMax / KEY_ALONE_BYTES));
   }
 
@@ -86,15 +89,23 @@ export class LatestRecords {
     this.bytes = this.#ring;
     this.start = (word + HEAD_WORDS) * 4;
     this.end = this.start + length;
+    if (length > ALWAYS_KEPT_BYTES) this.#repeats.noteRead(this.#words[word]!, entryBytes(length));
     return true;
   }
 
-  /** Keeps the record of a key that `find` has not found. It is copied. */
+  /**
+   * Keeps a copy of the record of a key that `find` has not found. A long one evicts others only if
+   * it is being read repeatedly.
+   */
   add(key: Uint8Array, record: Uint8Array): void {
-    if (!beginsWithKey(record, 0, key.length)) return;
+    const bytes = entryBytes(record.length);
+    if (!beginsWithKey(record, 0, key.length) || bytes * LARGE_FACTOR > this.#ringBytesMax) return;
     const entry = this.seek(key);
+    this.#growth.noteMiss(this.#soughtHash, bytes);
+    const mayEvict =
+      record.length <= ALWAYS_KEPT_BYTES || this.#repeats.noteMiss(this.#soughtHash, bytes);
+    if (!mayEvict && this.#usedBytes + bytes > this.#growth.bytes) return;
     if (this.#soughtSlot !== -1) this.#drop(this.#soughtSlot);
-    this.#growth.noteMiss(this.#soughtHash, entryBytes(record.length));
     const at = this.#insert(this.#soughtHash, record.length, entry);
     if (at !== -1) this.#ring.set(record, at);
   }
@@ -353,6 +364,8 @@ const KEY_ALONE_BYTES = 256;
  * bytes were an eighth slower for seconds after their puts; those of 2 kB were not.
  */
 const UNREAD_BYTES_MAX = 512;
+/** A record up to this size is cheap to copy, so every read keeps it. */
+const ALWAYS_KEPT_BYTES = 4_096;
 const WORDWISE_BYTES_MAX = 1_024;
 const RING_BYTES_MIN = 64 * 1024;
 /** The first leap reaches the default bound. */
