@@ -63,6 +63,12 @@ export interface FillingStore {
  * a commit's operations early.
  */
 export interface FastBackend extends Backend {
+  /** @param caller with `borrows`, any later call of any store may overwrite the value */
+  get(
+    bucket: Bucket,
+    key: Uint8Array,
+    caller?: { readonly borrows: boolean },
+  ): Uint8Array | undefined;
   /**
    * Like `get` for each of these keys of bucket "key". The values may share one buffer.
    * @param keys at least one, all of the same length; borrowed for the call

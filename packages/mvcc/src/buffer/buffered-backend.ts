@@ -19,7 +19,7 @@ import type { BufferedBackendOptions } from "./buffered-backend-options.js";
 import { CommitBounds } from "./commit-bounds.js";
 import { CommitFeeder } from "./commit-feeder.js";
 import { CommitScaler } from "./commit-scaler.js";
-import type { RecordStore } from "./record-store.js";
+import type { Borrower, RecordStore } from "./record-store.js";
 import { timedView } from "./timed-view.js";
 import { WriteGeneration } from "./write-generation.js";
 import { WriteThrottle } from "./write-throttle.js";
@@ -204,8 +204,8 @@ export class BufferedBackend implements RecordStore {
     return record;
   }
 
-  engineRecord(main: number, sub: number): Uint8Array | undefined {
-    return this.#engineGet("key", encodeRevisionKey(main, sub));
+  engineRecord(main: number, sub: number, caller?: Borrower): Uint8Array | undefined {
+    return this.#engineGet("key", encodeRevisionKey(main, sub), caller);
   }
 
   get readsMany(): boolean {
@@ -360,11 +360,11 @@ export class BufferedBackend implements RecordStore {
     this.#active.change("meta", CONSISTENT_INDEX_KEY, this.digest.encode(index));
   }
 
-  #engineGet(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+  #engineGet(bucket: Bucket, key: Uint8Array, caller?: Borrower): Uint8Array | undefined {
     const isTimed = --this.#getsUntilTimed === 0;
     const startMs = isTimed ? this.#clock.nowMs() : 0;
     if (isTimed) this.#getsUntilTimed = limits.timedGetsOneIn;
-    const value = this.#backend.get(bucket, key);
+    const value = this.#backend.get(bucket, key, caller);
     if (isTimed) this.#options.meter?.got?.(this.#clock.nowMs() - startMs);
     return value;
   }

@@ -42,8 +42,11 @@ export interface RecordStore extends BufferedStore {
   deleteRecord(main: number, sub: number, isTombstone: boolean): void;
   /** A copy of a record, put or tombstone, that no commit has settled yet. */
   bufferedRecord(main: number, sub: number): Uint8Array | undefined;
-  /** A put's record from the engine; the bytes are the caller's. Sees settled commits only. */
-  engineRecord(main: number, sub: number): Uint8Array | undefined;
+  /**
+   * A put's record from the engine; the bytes are the caller's. Sees settled commits only.
+   * @param caller see `FastBackend.get`
+   */
+  engineRecord(main: number, sub: number, caller?: Borrower): Uint8Array | undefined;
   /** Whether the engine has `getMany`. */
   readonly readsMany: boolean;
   /** Like `engineRecord` for each, if `readsMany`. */
@@ -83,4 +86,9 @@ export interface RecordStore extends BufferedStore {
    * one listener.
    */
   onSettled(listener: (generation: WriteGeneration) => void): void;
+}
+
+/** A reader that may be done with a record before the engine's next read. */
+export interface Borrower {
+  readonly borrows: boolean;
 }

@@ -1,5 +1,5 @@
 import type { RawKeyValue } from "@kvorum/api";
-import type { RecordStore } from "../buffer/record-store.js";
+import type { Borrower, RecordStore } from "../buffer/record-store.js";
 import { MvccError } from "../error.js";
 import { failedRead } from "../failed-read.js";
 import { limits } from "../limits.js";
@@ -80,9 +80,9 @@ export class RecordReader {
   }
 
   /** Like `read`, without caching: for a replaced record, or one that goes into `latest`. */
-  readOnce(main: number, sub: number): RawKeyValue {
+  readOnce(main: number, sub: number, caller?: Borrower): RawKeyValue {
     const held = this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub);
-    if (held === undefined) return this.#stored(main, sub);
+    if (held === undefined) return this.#stored(main, sub, caller);
     this.#counters.cacheHits++;
     return held;
   }
@@ -98,9 +98,9 @@ export class RecordReader {
     this.cache.clear();
   }
 
-  #stored(main: number, sub: number): RawKeyValue {
+  #stored(main: number, sub: number, caller?: Borrower): RawKeyValue {
     try {
-      return this.#required(main, sub, this.#records.engineRecord(main, sub));
+      return this.#required(main, sub, this.#records.engineRecord(main, sub, caller));
     } catch (cause) {
       throw failedRead(this.#records, cause);
     }

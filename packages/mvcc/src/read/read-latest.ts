@@ -3,7 +3,7 @@ import { emptyRevision, type FoundRevision } from "../key-index/found-revision.j
 import { storedBytes } from "../record/revision-key.js";
 import type { StoreState } from "../store-state.js";
 
-/** A record as `bytes[start, end)`: stored bytes, which the next use of the store may overwrite. */
+/** A record as `bytes[start, end)`: stored bytes, which the next use of any store may overwrite. */
 export interface LatestRecord {
   bytes: Uint8Array;
   start: number;
@@ -46,7 +46,7 @@ export function readLatest(
   counters.ranges++;
   if (!isFound) return false;
   const startMs = state.clock.nowMs();
-  const record = reader.readOnce(found.main, found.sub);
+  const record = reader.readOnce(found.main, found.sub, BORROWER);
   state.keyReadsMs += state.clock.nowMs() - startMs;
   if (usesCache) latest.add(keyBytes, record);
   into.bytes = record;
@@ -66,3 +66,4 @@ export function findNewest(
 }
 
 const found = emptyRevision();
+const BORROWER = { borrows: true };

@@ -8,7 +8,7 @@ import type {
   OpenOptions,
   View,
 } from "../../port/port.js";
-import { unsealCopy } from "../../shared/checksum/record-checksum.js";
+import { unseal, unsealCopy } from "../../shared/checksum/record-checksum.js";
 import { checkOps } from "../../shared/commit/check-ops.js";
 import { commitInParts } from "../../shared/commit/commit-in-parts.js";
 import { type AnyOps, totalsOf } from "../../shared/commit/packed-ops.js";
@@ -98,7 +98,11 @@ export class LmdbBackend implements FastBackend {
     if (structure !== undefined) this.#scans.get();
   }
 
-  get(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
+  get(
+    bucket: Bucket,
+    key: Uint8Array,
+    caller?: { readonly borrows: boolean },
+  ): Uint8Array | undefined {
     this.#lifecycle.health.check();
     const { tables, file } = this.#environment;
     const sample = this.#coldReads.before();
@@ -111,7 +115,7 @@ export class LmdbBackend implements FastBackend {
       throw toBackendError(error, file);
     }
     if (stored === undefined) return undefined;
-    const value = unsealCopy({ bucket, key, stored, file });
+    const value = (caller?.borrows ? unseal : unsealCopy)({ bucket, key, stored, file });
     this.#coldReads.after(sample);
     return isLongKey(key) ? splitLong(value)?.value : value;
   }

@@ -1,0 +1,22 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { FastBackend } from "../../port/fast-paths.js";
+import { engine } from "./engine.js";
+
+test("a borrowed value is whole, and overwrites no value that was copied", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "kvorum-borrow-"));
+  const store: FastBackend = await engine.open({ directory });
+  onTestFinished(() => store.close().finally(() => rmSync(directory, { recursive: true })));
+  const ops = [10_000, 0, 300, 100_000].map(
+    (bytes, i) =>
+      ({ bucket: "key", key: Buffer.of(i), value: Buffer.alloc(bytes, i + 1) }) as const,
+  );
+  await store.commit(ops);
+  const copied = store.get("key", ops[0]!.key)!;
+  for (const { key, value } of ops) {
+    expect(value.equals(store.get("key", key, { borrows: true })!)).toBe(true);
+    expect(ops[0]!.value.equals(copied)).toBe(true);
+  }
+});
