@@ -131,7 +131,7 @@ async function releaseOfBase(url: string): Promise<string> {
 async function restoredByPrevious(bin: string, url: string, revision: number) {
   const dataDir = join(scratchDirectory("restored"), "data");
   const args = ["backup", "restore", url, "--to-revision", `${revision}`, "--data-dir", dataDir];
-  await promisify(execFile)(join(bin, "kvorumutl.cjs"), args);
+  await promisify(execFile)(join(bin, "kvorumutl.cjs"), [...args, "--bump-revision=0"]);
   // A long election timeout keeps short leases from expiring before they are read.
   const options = { dataDir, args: ["--election-timeout", "50000"] };
   const node = await startEtcd(join(bin, "kvorum.cjs"), options);
