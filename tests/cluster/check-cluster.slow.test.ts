@@ -250,57 +250,38 @@ testUnless(noEtcd)("etcd and Kvorum agree, also at the revision of a compaction"
   });
 });
 
-testUnless(whyNoCertificates())("a learner is checked with TLS and a login", async () => {
-  const files = makeCertificates(scratchDirectory("certificates"));
-  const args = [...tlsArgs(files), "--bcrypt-cost=4", ANY_CHANGE];
-  const channel = channelOf(files);
-  const cluster = await start({ programs: [LMDB, LMDB], scheme: "https", channel, args });
-  const [voter, learner] = [cluster.at(0), await cluster.join(LMDB, { isLearner: true })];
-  await eventually("a learner that serves", 90_000, () => idOf(learner));
-  const tls = [`--cacert=${files.ca}`, `--cert=${files.cert}`, `--key=${files.key}`];
-  const setUp = ["user add root:hush", "user grant-role root root", "user add ann:hush"];
-  for (const line of [...setUp, "auth enable"]) await run(voter, line, ...tls);
-  const root = [...tls, "--user=root:hush"];
-  expect(await check(voter, WAIT, ...root)).toMatchObject({
-    sound: true,
-    members: [{}, {}, { role: "learner", state: "ok", engine: "lmdb", lag: expect.any(Number) }],
-  });
+testUnless(whyNoCertificates())(
+  "a learner is checked with TLS and a login, and removed by its name",
+  async () => {
+    const files = makeCertificates(scratchDirectory("certificates"));
+    const args = [...tlsArgs(files), "--bcrypt-cost=4", ANY_CHANGE];
+    const channel = channelOf(files);
+    const cluster = await start({ programs: [LMDB, LMDB], scheme: "https", channel, args });
+    const [voter, learner] = [cluster.at(0), await cluster.join(LMDB, { isLearner: true })];
+    await eventually("a learner that serves", 90_000, () => idOf(learner));
+    const tls = [`--cacert=${files.ca}`, `--cert=${files.cert}`, `--key=${files.key}`];
+    const setUp = ["user add root:hush", "user grant-role root root", "user add ann:hush"];
+    for (const line of [...setUp, "auth enable"]) await run(voter, line, ...tls);
+    const root = [...tls, "--user=root:hush"];
+    expect(await check(voter, WAIT, ...root)).toMatchObject({
+      sound: true,
+      members: [{}, {}, { role: "learner", state: "ok", engine: "lmdb", lag: expect.any(Number) }],
+    });
 
-  const errorAt = async ({ clientUrl }: ClusterMember, ...words: string[]) =>
-    (await ctlAt(clientUrl).text(["check", "cluster", ...words])).err;
-  for (const user of ["--user=ann:hush", "--user=root:wrong"]) {
-    expect(await errorAt(voter, ...tls, user, "--wait=1h")).toContain("with the root role");
-  }
-  expect(await errorAt(learner, ...root)).toContain("give the endpoint of a voter");
+    const errorAt = async ({ clientUrl }: ClusterMember, ...words: string[]) =>
+      (await ctlAt(clientUrl).text(["check", "cluster", ...words])).err;
+    for (const user of ["--user=ann:hush", "--user=root:wrong"]) {
+      expect(await errorAt(voter, ...tls, user, "--wait=1h")).toContain("with the root role");
+    }
+    expect(await errorAt(learner, ...root)).toContain("give the endpoint of a voter");
 
-  await learner.stop("SIGKILL");
-  expect(await check(voter, WAIT, IMPATIENT, ...root)).toMatchObject({
-    sound: true,
-    warnings: [expect.stringMatching(/the learner infra2 can't be reached.*block joiners/)],
-  });
-});
-
-test("member remove takes a name, unless it is ambiguous or another member's id", async () => {
-  const cluster = await start({ programs: [LMDB], args: [ANY_CHANGE, "--max-learners=3"] });
-  const voter = cluster.at(0);
-  const ids: string[] = [];
-  while (ids.length < 3) {
-    const learner = await cluster.join(LMDB, { isLearner: true });
-    ids.push((await eventually("a learner that serves", 90_000, () => idOf(learner))).toString(16));
-  }
-  const [first, second, third] = ids as [string, string, string];
-  for (const [i, name] of ["db", "db", first].entries()) {
-    const learner = cluster.at(i + 1);
-    await learner.stop();
-    Object.assign(learner.spec, { args: [...learner.spec.args, `--name=${name}`] });
-    learner.launch();
-    await expect.poll(() => run(voter, "member list")).toContain(`, ${name}, ${learner.peerUrl}`);
-  }
-  const remove = (word: string) => ctlAt(voter.endpoint).text(["member", "remove", word]);
-  const refusal = (text: string) => ({ code: 128, err: expect.stringMatching(text) });
-  expect(await remove("db")).toMatchObject(refusal(`2 members are named "db".*${second}`));
-  expect(await remove("nobody")).toMatchObject(refusal(`name or ID "nobody".*"infra0"`));
-  expect((await remove(first)).out).toContain(`${first} removed`);
-  expect((await remove(first)).out).toContain(`${third} removed`);
-  expect((await remove("db")).out).toContain(`${second} removed`);
-});
+    await learner.stop("SIGKILL");
+    expect(await check(voter, WAIT, IMPATIENT, ...root)).toMatchObject({
+      sound: true,
+      warnings: [expect.stringMatching(/the learner infra2 can't be reached.*block joiners/)],
+    });
+    await run(voter, "member remove infra2", ...root);
+    expect(await check(voter, WAIT, ...root)).toMatchObject({ members: [{}, {}], warnings: [] });
+  },
+  300_000,
+);

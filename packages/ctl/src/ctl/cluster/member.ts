@@ -1,10 +1,10 @@
-import { goQuote, hexId } from "@kvorum/base";
-import type { Member, MemberAddResponse } from "@kvorum/client";
+import { goQuote } from "@kvorum/base";
+import type { MemberAddResponse } from "@kvorum/client";
 import { badArguments } from "../../cli/ctl-error.js";
-import { flag, parseInteger } from "../../cli/flags.js";
+import { flag } from "../../cli/flags.js";
 import type { Group } from "../../cli/verb.js";
 import { type CtlContext, ctlVerb } from "../context.js";
-import { parseMember } from "../ids.js";
+import { memberCalled, parseMember } from "../ids.js";
 import { isSerializable } from "../kv/consistency.js";
 
 const add = ctlVerb({
@@ -65,23 +65,6 @@ const remove = ctlVerb({
     context.display.show("memberRemove", { id, response });
   },
 });
-
-/** A member's id wins over a name. An unknown id is left to the server, as etcdctl leaves it. */
-function memberCalled(word: string, members: readonly Member[]): bigint {
-  const id = parseInteger(word, { base: 16, isSigned: false, bits: 64 });
-  const named = members.filter(({ name }) => name === word).map(({ ID }) => ID);
-  const isId = typeof id === "bigint";
-  if (isId && (named.length === 0 || members.some(({ ID }) => ID === id))) return id;
-  if (named.length === 1) return named[0]!;
-  if (named.length > 1) {
-    const ids = named.map(hexId).join(", ");
-    throw badArguments(`${named.length} members are named ${goQuote(word)}: give one of ${ids}`);
-  }
-  const known = members.map(({ ID, name }) => `${hexId(ID)} ${name ? goQuote(name) : "unstarted"}`);
-  throw badArguments(
-    `no member has the name or ID ${goQuote(word)}: there are ${known.join(", ")}`,
-  );
-}
 
 const update = ctlVerb({
   name: "update",
