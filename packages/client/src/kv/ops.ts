@@ -76,8 +76,10 @@ const EMPTY = Buffer.alloc(0);
  * with a lone surrogate, since replacing it could merge two keys.
  */
 export function toBytes(value: Bytes): Uint8Array {
-  if (ArrayBuffer.isView(value)) return asBuffer(value);
-  if (typeof value !== "string") throw wrongType("a key or value", value, "a text or a Buffer");
+  if (typeof value !== "string") {
+    if (ArrayBuffer.isView(value)) return asBuffer(value);
+    throw wrongType("a key or value", value, "a text or a Buffer");
+  }
   if (!value.isWellFormed()) throw new ClientError("INVALID_ARGUMENT", HALF_PAIR);
   return utf8(value);
 }
@@ -128,13 +130,14 @@ export function strictKeyRange(verb: "delete" | "grant", key: Bytes, range: KeyR
 
 export function rangeRequest(key: Bytes, options: GetOptions): etcdserverpb.RangeRequest {
   const range = keyRange(key, options);
+  const isSorted = options.order !== undefined || options.sortBy !== undefined;
   return {
     key: range.key,
     rangeEnd: range.rangeEnd,
     limit: options.limit ?? 0,
     revision: options.revision ?? 0,
-    sortOrder: oneOf("order", orderOf(options), ORDERS),
-    sortTarget: oneOf("sortBy", options.sortBy ?? "key", TARGETS),
+    sortOrder: isSorted ? oneOf("order", orderOf(options), ORDERS) : ORDERS.none,
+    sortTarget: isSorted ? oneOf("sortBy", options.sortBy ?? "key", TARGETS) : TARGETS.key,
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,

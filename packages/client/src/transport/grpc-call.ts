@@ -59,7 +59,7 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
   readonly #options: GrpcCallOptions;
   readonly #limits: MessageLimits;
   readonly #deadlineTimer: Timer | undefined;
-  readonly #onAbort = () => this.fail(canceledError(this.#options.signal?.reason));
+  readonly #onAbort: (() => void) | undefined;
   /** The calls that wait for a stream, while this is one of them. */
   #queue: Set<QueuedCall> | undefined;
   /** Keeps the process alive during that wait; a dial alone does not. */
@@ -74,7 +74,11 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
     this.#method = method;
     this.#options = options;
     this.#limits = limits;
-    listenForAbort(options.signal, this.#onAbort);
+    const { signal } = options;
+    if (signal) {
+      this.#onAbort = () => this.fail(canceledError(signal.reason));
+      listenForAbort(signal, this.#onAbort);
+    }
     // Node keeps a list of timers for each delay, so fractions would make a list for each call.
     const leftMs = Math.ceil(this.leftMs);
     if (leftMs !== Number.POSITIVE_INFINITY) {
@@ -223,7 +227,7 @@ export class GrpcCall<Request, Response> implements QueuedCall, StreamOwner {
     this.#isEnded = true;
     this.#unsent = undefined;
     this.#deadlineTimer?.clear();
-    stopListening(this.#options.signal, this.#onAbort);
+    if (this.#onAbort) stopListening(this.#options.signal, this.#onAbort);
     this.#leaveQueue();
   }
 

@@ -112,7 +112,7 @@ export class Transport {
     options: RelayedOptions = {},
   ): Promise<Response> {
     if (safety === "write") refuseFence(options);
-    const call = this.#begin(options, () => needsLeader(method.path, request));
+    const call = this.#begin(options, !options.metadata && needsLeader(method.path, request));
     const message = encode(method, request);
     const isPlain = options.metadata === undefined && !this.#authenticator.hasUser;
     const hasHedging = isHedged(options);
@@ -171,10 +171,7 @@ export class Transport {
     request: Request,
     options: EndpointCallOptions & { readonly acceptStale?: boolean | undefined } = {},
   ): AsyncGenerator<Response, void, undefined> {
-    const call = this.#begin(
-      options,
-      () => !options.acceptStale && needsLeader(method.path, request),
-    );
+    const call = this.#begin(options, !options.acceptStale && needsLeader(method.path, request));
     const message = encode(method, request);
     let tokenRenewals = 0;
     for (let attempt = 1, hasBegun = false; ; attempt++) {
@@ -276,7 +273,7 @@ export class Transport {
   }
 
   /** @param wantsLeader not used for a forwarded call, which brings its own metadata */
-  #begin(options: RelayedOptions, wantsLeader = () => true): Call {
+  #begin(options: RelayedOptions, wantsLeader = true): Call {
     if (this.#isClosed) throw closedError();
     if (options.signal?.aborted) throw canceledError(options.signal.reason);
     const defaultMs = isPatient(options) ? this.#patientTimeoutMs : this.#requestTimeoutMs;
@@ -285,7 +282,7 @@ export class Transport {
     const now = this.clock.nowMs();
     return {
       endpoint: options.endpoint,
-      metadata: options.metadata ?? (wantsLeader() ? WITH_LEADER : OWN_METADATA),
+      metadata: options.metadata ?? (wantsLeader ? WITH_LEADER : OWN_METADATA),
       signal: options.signal,
       deadlineMs: timeoutMs === undefined ? undefined : now + timeoutMs,
       attemptDeadlineMs: timeoutMs === undefined ? undefined : nodeClock.nowMs() + timeoutMs,
@@ -324,12 +321,15 @@ export class Transport {
     attempt: Attempt,
   ): Promise<Response> {
     const { call } = attempt;
-    const send = (channel: Channel): Promise<Response> => {
-      call.channel = channel;
-      return onlyResponse(this.#start(method, attempt, channel));
-    };
-    if (this.#hasChoice(call)) return this.#channel(call, "call").then(send);
-    return send(this.#connections.pick(call.endpoint));
+    if (this.#hasChoice(call)) {
+      return this.#channel(call, "call").then((channel) => this.#send(method, attempt, channel));
+    }
+    return this.#send(method, attempt, this.#connections.pick(call.endpoint));
+  }
+
+  #send<Request, Response>(method: Method<Request, Response>, attempt: Attempt, channel: Channel) {
+    attempt.call.channel = channel;
+    return onlyResponse(this.#start(method, attempt, channel));
   }
 
   /** @throws ClientError */
