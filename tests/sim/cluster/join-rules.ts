@@ -46,7 +46,10 @@ export class JoinRules {
 
   /** Whether most voters of the member's cluster have their disks, not counting `without`'s. */
   hasIntactQuorum({ cluster }: Member, without?: Machine): boolean {
-    const intact = [...this.disks].flatMap(([machine, { id }]) => (machine === without ? [] : id));
+    // A member may not know yet of a removal after which the other has exited.
+    const intact = [...this.disks].flatMap(([machine, { id }]) =>
+      machine === without || machine.isRemoved ? [] : id,
+    );
     const voters = cluster.voters();
     return voters.filter(({ id }) => intact.includes(id)).length > voters.length / 2;
   }
