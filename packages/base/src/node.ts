@@ -32,6 +32,7 @@ export {
   allowsSignatures,
   certificateFields,
   ExtensionId,
+  isSignedBy,
   type Purpose,
   parseCertificates,
 } from "./node/tls/certificate-fields.js";

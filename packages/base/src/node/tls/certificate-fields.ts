@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { derChildren, readDer } from "../../pem/der.js";
+import { DerTag, derChildren, readDer } from "../../pem/der.js";
 
 /** The role in which a certificate is presented, by the name of its extended key usage. */
 export type Purpose = "serverAuth" | "clientAuth";
@@ -76,6 +76,21 @@ export function allowsSignatures({ extensions }: CertificateFields): boolean {
   const usage = extensions.get(ExtensionId.KEY_USAGE);
   // The first byte of a BIT STRING counts its unused bits.
   return usage === undefined || ((readDer(usage.value)?.content[1] ?? 0) & 0x80) !== 0;
+}
+
+/** How many intermediates may stand below a CA, by its basic constraints. */
+export function pathLengthOf(ca: X509Certificate): number {
+  const constraints = certificateFields(ca)?.extensions.get(ExtensionId.BASIC_CONSTRAINTS);
+  const parts = constraints && derChildren(readDer(constraints.value));
+  if (parts === undefined) return 0;
+  const limit = parts.find(({ tag }) => tag === DerTag.INTEGER)?.content;
+  return limit?.reduce((sum, byte) => sum * 256 + byte, 0) ?? Number.POSITIVE_INFINITY;
+}
+
+/** By name and signature alone, as in Go. Node's `checkIssued` also compares serial numbers. */
+export function isSignedBy(certificate: X509Certificate, { ca }: { ca: X509Certificate }): boolean {
+  const isNamed = certificate.issuer === ca.subject || certificate.checkIssued(ca);
+  return isNamed && certificate.verify(ca.publicKey);
 }
 
 const CERTIFICATE =

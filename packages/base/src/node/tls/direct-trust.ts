@@ -5,23 +5,33 @@ import {
   allowsSignatures,
   certificateFields,
   ExtensionId,
+  isSignedBy,
   type Purpose,
   parseCertificates,
+  pathLengthOf,
 } from "./certificate-fields.js";
 
 /**
- * The two verdicts of OpenSSL that get a second look. It calls a certificate self-signed if it has
- * its CA's subject and no authority key identifier, as cfssl makes them. It refuses a purpose
- * because of nsCertType or anyExtendedKeyUsage, which Go ignores or accepts.
+ * Verdicts of OpenSSL that get a second look, if a CA in the CA file signed the certificate itself.
+ * OpenSSL calls a certificate self-signed if it has its CA's subject and no authority key
+ * identifier, as cfssl makes them. It refuses a purpose because of nsCertType or
+ * anyExtendedKeyUsage, which Go ignores or accepts.
  */
-const RECONSIDERED = ["DEPTH_ZERO_SELF_SIGNED_CERT", "INVALID_PURPOSE"];
+const WRONG_FORM = /^(DEPTH_ZERO_SELF_SIGNED_CERT|INVALID_PURPOSE)$/;
 
 /**
- * Accepts certificates that Go accepts and OpenSSL refuses, if a CA in the CA file signed them
- * directly. It builds no chains, and leaves OpenSSL's refusal in force wherever it is in doubt.
+ * Verdicts that get a second look at the whole chain. OpenSSL picks one issuer by its name and
+ * serial number, so it misses a renewed CA and the second CA of one name. Go tries each CA's key.
+ */
+const WRONG_ISSUER =
+  /^(UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED_CERT_IN_CHAIN|CERT_(SIGNATURE_FAILURE|HAS_EXPIRED))/;
+
+/**
+ * Accepts certificates that Go accepts and OpenSSL refuses. It searches for no intermediates, and
+ * leaves OpenSSL's refusal in force wherever it is in doubt.
  *
  * Node reports only OpenSSL's last error, which can hide an earlier one: a forged certificate with
- * nsCertType also gives INVALID_PURPOSE. So the whole link from certificate to CA is checked here.
+ * nsCertType also gives INVALID_PURPOSE. So each link from the certificate to the CA is checked here.
  */
 export class DirectTrust {
   readonly #pem: Buffer;
@@ -52,26 +62,50 @@ export class DirectTrust {
         if (purpose === "clientAuth" && error.code === "UNSPECIFIED") {
           error.code = `UNSPECIFIED: ${error.message}`;
         }
-        if (!RECONSIDERED.includes(error.code ?? "")) return error;
-        return this.#accepts(socket.getPeerCertificate().raw, purpose) ? null : error;
+        const { code = "" } = error;
+        if (!WRONG_FORM.test(code) && !WRONG_ISSUER.test(code)) return error;
+        const presented = socket.getPeerCertificate(WRONG_ISSUER.test(code));
+        return this.#accepts(presented, purpose) ? null : error;
       };
     });
   }
 
-  #accepts(raw: Buffer, purpose: Purpose): boolean {
+  #accepts(presented: LinkedCertificate, purpose: Purpose): boolean {
     this.#authorities ??= parseCertificates(this.#pem);
     try {
-      const leaf = new X509Certificate(raw);
-      const fields = certificateFields(leaf);
-      if (fields === undefined || !STRONG_SIGNATURE.test(fields.signatureAlgorithm)) return false;
-      if (!allowsSignatures(fields) || !isUsable(leaf, purpose)) return false;
-      return this.#authorities.some((ca) => hasIssued({ ca, leaf }) && isUsable(ca, purpose));
+      let link = presented;
+      let certificate = new X509Certificate(link.raw);
+      for (let depth = 0; depth < CHAIN_LENGTH_MAX; depth++) {
+        const fields = certificateFields(certificate);
+        if (fields === undefined || !STRONG_SIGNATURE.test(fields.signatureAlgorithm)) return false;
+        if ((depth === 0 && !allowsSignatures(fields)) || !isUsable(certificate, purpose)) break;
+        const hasIssued = (ca: X509Certificate) =>
+          isSignedBy(certificate, { ca }) &&
+          ca.ca &&
+          depth <= pathLengthOf(ca) &&
+          isUsable(ca, purpose);
+        if (this.#authorities.some(hasIssued)) return true;
+        if (link.issuerCertificate === undefined) break;
+        link = link.issuerCertificate;
+        const issuer = new X509Certificate(link.raw);
+        if (!hasIssued(issuer)) break;
+        certificate = issuer;
+      }
+      return false;
     } catch {
       // Node throws for a key that it can't decode. The caller then reports OpenSSL's refusal.
       return false;
     }
   }
 }
+
+/** As Node reports a chain. It links certificates by their names, and a root to itself. */
+interface LinkedCertificate {
+  readonly raw: Buffer;
+  readonly issuerCertificate?: LinkedCertificate;
+}
+
+const CHAIN_LENGTH_MAX = 8;
 
 /** Source: onConnectSecure and onServerSocketSecure in Node's TLS module. */
 interface TlsHandle {
@@ -91,14 +125,7 @@ const UNDERSTOOD: readonly string[] = [
   ExtensionId.EXTENDED_KEY_USAGE,
 ];
 
-function hasIssued({ ca, leaf }: Record<"ca" | "leaf", X509Certificate>): boolean {
-  if (!ca.ca || !leaf.checkIssued(ca) || !leaf.verify(ca.publicKey)) return false;
-  // Node's chain ends at a certificate that looks self-signed. The revocation check would then miss
-  // an intermediate above it, so the CA must be a root.
-  return !leaf.checkIssued(leaf) || ca.verify(ca.publicKey);
-}
-
-/** What both certificates must satisfy. */
+/** What each certificate of a chain must satisfy. */
 function isUsable(certificate: X509Certificate, purpose: Purpose): boolean {
   const nowMs = Date.now();
   const { validFrom, validTo, publicKey } = certificate;

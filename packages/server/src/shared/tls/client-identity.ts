@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
-import { matchesHost, parseAltNames, parseCertificates } from "@kvorum/base/node";
+import { isSignedBy, matchesHost, parseAltNames, parseCertificates } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import {
   issuerOf,
@@ -70,8 +70,10 @@ export class ClientIdentityCheck {
         this.#readAuthorities();
       }
       // Throws for a certificate that OpenSSL accepts although it is not valid DER.
-      const chain = chainOf(leaf);
-      const serial = findRevoked(chain, this.#lists);
+      const linked = chainOf(leaf);
+      let serial = findRevoked(linked, this.#lists);
+      const chain = linked.map(({ raw }) => new X509Certificate(raw));
+      serial ??= findRevoked(withSigners(chain, this.#authorities ?? []), this.#lists);
       if (serial) return `transport: certificate serial ${serial.toLowerCase()} revoked`;
       const isGenuine = this.#authorities === undefined || isSignedUpTo(chain, this.#authorities);
       return isGenuine ? undefined : UNVERIFIED_CHAIN;
@@ -101,19 +103,29 @@ export class ClientIdentityCheck {
  * their names alone, so a look-alike of a revoked intermediate could take that one's place.
  */
 function isSignedUpTo(
-  chain: readonly DetailedPeerCertificate[],
+  chain: readonly X509Certificate[],
   authorities: readonly X509Certificate[],
 ): boolean {
-  const certificates = chain.map(({ raw }) => new X509Certificate(raw));
-  for (const [i, certificate] of certificates.entries()) {
-    const isSignedBy = (issuer: X509Certificate | undefined) =>
-      issuer !== undefined &&
-      certificate.checkIssued(issuer) &&
-      certificate.verify(issuer.publicKey);
-    if (authorities.some((ca) => ca.raw.equals(certificate.raw) || isSignedBy(ca))) return true;
-    if (!isSignedBy(certificates[i + 1])) return false;
+  for (const [i, certificate] of chain.entries()) {
+    const hasSigned = (ca: X509Certificate | undefined) => ca && isSignedBy(certificate, { ca });
+    if (authorities.some((ca) => ca.raw.equals(certificate.raw) || hasSigned(ca))) return true;
+    if (!hasSigned(chain[i + 1])) return false;
   }
   return false;
+}
+
+/** Adds the CA file's intermediates above a chain. Node misses those that only Go would choose. */
+function withSigners(
+  chain: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): X509Certificate[] {
+  const all = new Set(chain);
+  for (const certificate of all) {
+    for (const ca of authorities) {
+      if (isSignedBy(certificate, { ca }) && !isSignedBy(ca, { ca })) all.add(ca);
+    }
+  }
+  return [...all];
 }
 
 /**
@@ -122,7 +134,7 @@ function isSignedUpTo(
  * issuer has no list, and to the whole chain if none of its issuers has a list.
  */
 function findRevoked(
-  chain: readonly DetailedPeerCertificate[],
+  chain: readonly Pick<X509Certificate, "raw" | "serialNumber">[],
   lists: readonly RevocationList[],
 ): string | undefined {
   const issuers = chain.map(({ raw }) => issuerOf(raw));

@@ -55,11 +55,11 @@ test("a common name outside the CA's name constraints is named", async () => {
   expect(await check([narrow], leaf)).toMatch(/permitted subtree violation; .*common name/);
 });
 
-test("two CAs with one subject are named", async () => {
+test("two CAs with one subject get no warning", async () => {
   const twin = await issueCa();
   const found = [await check([ca, twin], await issue({ by: twin }))];
   found.push(await check([ca, twin], await issue({ by: ca })));
-  expect(found.join()).toContain("two CAs have the same subject");
+  expect(found).toEqual(["", ""]);
 });
 
 test("a certificate in the CA file without its issuer is named", async () => {

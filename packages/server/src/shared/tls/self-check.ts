@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions } from "node:tls";
 import { messageOf } from "@kvorum/base";
-import { type DirectTrust, type Purpose, parseCertificates } from "@kvorum/base/node";
+import { type DirectTrust, isSignedBy, type Purpose, parseCertificates } from "@kvorum/base/node";
 import type { TlsConfig } from "../config/config.js";
 import type { Logger } from "../observe/logger.js";
 import { adviceFor } from "./advice-for.js";
@@ -53,8 +53,7 @@ export async function warnOfRefusedCertificates(options: SelfCheckOptions): Prom
 }
 
 function belongsTo(certificate: X509Certificate, ca: X509Certificate): boolean {
-  if (certificate.raw.equals(ca.raw)) return true;
-  return certificate.issuer === ca.subject && certificate.verify(ca.publicKey);
+  return certificate.raw.equals(ca.raw) || isSignedBy(certificate, { ca });
 }
 
 /** Why a handshake with itself fails, where only the end with `purpose` is verified. */

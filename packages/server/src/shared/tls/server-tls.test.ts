@@ -20,6 +20,15 @@ import { recordingLogger } from "../observe/testing/recording-logger.js";
 import { createDialTls } from "./dial-tls.js";
 import { usesClientTls, usesMetricsTls } from "./listener-scheme.js";
 import { createServerTls } from "./server-tls.js";
+import {
+  bySerialOf,
+  EXTENSIONS,
+  fileOf,
+  type Issued,
+  issue,
+  issueCa,
+  revoke,
+} from "./testing/issue.js";
 import { MUTUAL_TLS, SERVER_TLS, testAuthority, tlsFile } from "./testing/test-tls.js";
 
 interface Line {
@@ -320,6 +329,74 @@ describe("files as other programs save them", () => {
     writeFileSync(trustedCaFile, `Büro\n${text("ca.pem")}\x1a`, "latin1");
     const port = await serve({ ...SERVER_TLS, certFile, keyFile, trustedCaFile });
     expect((await visit(port, asClient("client"))).text).toBe("welcome");
+  });
+});
+
+describe("while a CA is replaced", async () => {
+  const old = await issueCa();
+  const renewed = await issueCa({ keys: old.keys });
+  const second = await issueCa();
+  const named = { by: old, extensions: [bySerialOf(old)] };
+  const middle = await issueCa({ subject: "CN=middle", ...named });
+
+  async function greeting(trusted: Issued[], { cert, key }: Issued, crl?: Buffer) {
+    const trustedCaFile = fileOf(Buffer.concat(trusted.map((ca) => fileContent(ca))));
+    const port = await serve({ ...SERVER_TLS, trustedCaFile, crlFile: crl && fileOf(crl) });
+    return (await visit(port, { cert, key })).text;
+  }
+  const fileContent = ({ parsed }: Issued) => Buffer.from(`${parsed.toString("pem")}\n`);
+
+  it("the clients of a renewed one are served", async () => {
+    const leaf = await issue(named);
+    expect(await greeting([renewed], leaf)).toBe("welcome");
+    const withOld = { ...leaf, cert: Buffer.concat([leaf.cert, old.cert]) };
+    expect(await greeting([renewed], withOld)).toBe("welcome");
+    expect(await greeting([renewed], await issue({ by: middle }))).toBe("welcome");
+    const expired = await issueCa({ keys: old.keys, days: [-2, -1] });
+    const ofExpired = await issue({ by: expired, extensions: [bySerialOf(expired)] });
+    expect(await greeting([expired, renewed], ofExpired)).toBe("welcome");
+    expect(await greeting([expired], ofExpired)).toBe("refused");
+  });
+
+  it("the clients of both CAs of one name are served", async () => {
+    for (const by of [old, second]) {
+      expect(await greeting([old, second], await issue({ by }))).toBe("welcome");
+      const below = await issueCa({ subject: "CN=middle", by });
+      expect(await greeting([old, second], await issue({ by: below }))).toBe("welcome");
+    }
+  });
+
+  it("a chain with a bad link is refused", async () => {
+    const below = (options: Parameters<typeof issue>[0]) =>
+      issue({ subject: "CN=middle", by: old, ...options }).then((by) => issue({ by }));
+    const asCa = [...named.extensions, EXTENSIONS.ca];
+    const refused = [
+      await issue({ by: second }),
+      await issue({ ...named, days: [-2, -1] }),
+      await issue({ by: { ...middle, keys: second.keys } }),
+      await below(named),
+      await below({ extensions: asCa, days: [-2, -1] }),
+      await below({ extensions: [...asCa, EXTENSIONS.onlyATest] }),
+      await below({ extensions: [...asCa, EXTENSIONS.serverOnly] }),
+      await below({ extensions: [...asCa, EXTENSIONS.signing] }),
+    ];
+    for (const leaf of refused) expect(await greeting([renewed], leaf)).toBe("refused");
+    const last = await issue({ subject: "CN=ca", keys: old.keys, extensions: [EXTENSIONS.lastCa] });
+    expect(await greeting([last], await issue(named))).toBe("welcome");
+    expect(await greeting([last], await issue({ by: middle }))).toBe("refused");
+  });
+
+  it("revocations still apply, also to an intermediate that the client leaves out", async () => {
+    const [leaf, other] = [await issue(named), await issue(named)];
+    const crl = await revoke({ ca: old, revoked: leaf });
+    expect(await greeting([renewed], other, crl)).toBe("welcome");
+    expect(await greeting([renewed], leaf, crl)).toBe("refused");
+    const ofMiddle = await revoke({ ca: old, revoked: middle });
+    for (const form of [{ extensions: [bySerialOf(other)] }, { subject: "CN=middle" }]) {
+      const alone = await issue({ by: { ...middle, isRoot: true }, ...form });
+      expect(await greeting([old, middle], alone, crl)).toBe("welcome");
+      expect(await greeting([old, middle], alone, ofMiddle)).toBe("refused");
+    }
   });
 });
 

@@ -39,6 +39,7 @@ const extension = (id: string, isCritical: boolean, hex: string) =>
 
 export const EXTENSIONS = {
   ca: new x509.BasicConstraintsExtension(true, undefined, true),
+  lastCa: new x509.BasicConstraintsExtension(true, 0, true),
   nsServer: extension("2.16.840.1.113730.1.1", false, "03020640"),
   nsEmail: extension("2.16.840.1.113730.1.1", false, "03020520"),
   anyPurpose: new x509.ExtendedKeyUsageExtension(["2.5.29.37.0"]),
@@ -50,6 +51,12 @@ export const EXTENSIONS = {
   /** Name constraints that permit only the DNS names under "a.test". */
   onlyATest: extension("2.5.29.30", false, "300ca00a30088206612e74657374"),
 };
+
+/** An authority key identifier that names this very certificate of the CA. */
+export function bySerialOf({ parsed }: Issued): x509.Extension {
+  const name = new x509.GeneralNames([{ type: "dn", value: parsed.issuer }]);
+  return new x509.AuthorityKeyIdentifierExtension({ name, serialNumber: parsed.serialNumber });
+}
 
 /** Makes a certificate without key identifiers, as cfssl does for the CA's own subject. */
 export async function issue(options: IssueOptions = {}): Promise<Issued> {
