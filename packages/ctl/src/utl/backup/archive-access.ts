@@ -1,7 +1,7 @@
 import { rmSync } from "node:fs";
-import { mkdtemp, rm, stat } from "node:fs/promises";
+import { lstat, mkdtemp, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { loadEngine } from "@kvorum/backends";
+import { claimFile, loadEngine } from "@kvorum/backends";
 import {
   Archive,
   type ArchiveOptions,
@@ -36,6 +36,10 @@ export const archiveFlags = {
 const PROGRESS_LINE_MS = 10_000;
 /** Prefetched objects fail together, and one line says it for all. */
 const RETRY_LINE_MS = 1_000;
+
+/** The file in a working directory that is locked while its command runs. */
+const CLAIM = "claim";
+const WORKSPACE_CONTENT = /^(store\d+|snapshot\.db(\.part)?)$/;
 
 /** Runs `work` on the archive that the only argument names. @throws CtlError */
 export async function withArchive<Result>(
@@ -131,13 +135,43 @@ export async function withWorkspace<Result>(
   };
   io.interrupted.addEventListener("abort", removeAtOnce);
   process.on("exit", removeAtOnce);
+  let release: (() => void) | undefined;
   try {
+    await writeFile(join(directory, CLAIM), "");
+    release = claimFile(join(directory, CLAIM));
+    await removeAbandoned(io, parent);
     return await work({ directory, openReplica, ...progress });
   } finally {
     progress.endProgress();
+    // NFS can't remove a directory with an open file.
+    release?.();
     await rm(directory, { recursive: true, force: true });
     io.interrupted.removeEventListener("abort", removeAtOnce);
     process.off("exit", removeAtOnce);
+  }
+}
+
+/** Removes this user's working directories that killed commands have left, with plain values. */
+async function removeAbandoned(io: Io, parent: string): Promise<void> {
+  const warn = (error: unknown): void => {
+    // Another command may be removing the same directory.
+    if (systemCode(error) === "ENOENT") return;
+    consoleWarning(io, `can't clear ${parent} of old kvorum-replay-*: ${systemText(error)}`);
+  };
+  const remove = async (directory: string): Promise<void> => {
+    const found = await lstat(directory);
+    if (!found.isDirectory() || found.uid !== process.geteuid?.()) return;
+    // A command claims its directory before it puts anything else there.
+    const content = (await readdir(directory)).filter((name) => name !== CLAIM);
+    if (content.length === 0 || !content.every((name) => WORKSPACE_CONTENT.test(name))) return;
+    const release = claimFile(join(directory, CLAIM));
+    if (release === undefined) return;
+    release();
+    await rm(directory, { recursive: true, force: true });
+    consoleLine(io, "removed the temporary store of a killed command", { path: directory });
+  };
+  for (const name of (await readdir(parent).catch(warn)) ?? []) {
+    if (/^kvorum-replay-\w{6}$/.test(name)) await remove(join(parent, name)).catch(warn);
   }
 }
 

@@ -1,0 +1,24 @@
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import type { Io } from "../../cli/io.js";
+import { withWorkspace } from "./archive-access.js";
+
+test("a workspace removes what killed commands have left, and nothing else", async () => {
+  const parent = mkdtempSync(join(tmpdir(), "kvorum-workspaces-"));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  let said = "";
+  const stderr = { isTerminal: false, write: (text: string) => (said += text) };
+  const io = { stderr, interrupted: new AbortController().signal } as unknown as Io;
+  mkdirSync(join(parent, "kvorum-replay-theirs/notes"), { recursive: true });
+  await withWorkspace(io, parent, async ({ directory: running }) => {
+    mkdirSync(join(running, "store1"));
+    writeFileSync(join(running, "snapshot.db.part"), "plain");
+    // A copy has no lock, like the directory of a killed command.
+    cpSync(running, join(parent, "kvorum-replay-killed"), { recursive: true });
+    await withWorkspace(io, parent, async () => {});
+    expect(readdirSync(parent).sort()).toEqual([basename(running), "kvorum-replay-theirs"].sort());
+  });
+  expect(said).toContain("kvorum-replay-killed");
+});
