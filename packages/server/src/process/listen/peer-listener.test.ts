@@ -1,5 +1,5 @@
 import { connect, type Socket } from "node:net";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, vi } from "vitest";
 import { PeerListener } from "./peer-listener.js";
 import { testPort } from "./testing/test-port.js";
 
@@ -46,3 +46,12 @@ it("a body that waited in the socket while the process stood still is read", asy
   });
   expect(said).toMatch(/^HTTP\/1.1 200.*served$/s);
 });
+
+it.each(["Origin: http://a.example", "Sec-Fetch-Site: none", "User-Agent: Mozilla/5.0 (X11)"])(
+  "a browser's request with %s reaches no handler",
+  async (header) => {
+    const onHead = vi.fn();
+    expect(await sayAndWait(`${HEAD}${header}\r\n\r\nabcd`, onHead)).toMatch(/^HTTP\/1.1 403/);
+    expect(onHead).not.toHaveBeenCalled();
+  },
+);

@@ -2,7 +2,9 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import { peerLimits } from "../../replication/peer/limits.js";
+import { isOfBrowser } from "../../shared/http/browser-request.js";
 import { OpenResponses } from "../../shared/http/open-responses.js";
+import { respondError } from "../../shared/http/respond.js";
 import { createSocketHttp } from "../../shared/http/socket-http.js";
 import { HeldPort, type HeldPortOptions } from "./held-port.js";
 
@@ -45,7 +47,9 @@ export class PeerListener {
     const http = createSocketHttp(
       (request, response) => {
         this.#boundBody(request, response);
-        handle(request, response);
+        // The port has no user accounts, and nothing for a web page.
+        if (isOfBrowser(request)) respondError(response, 403, "the peer port serves no browsers");
+        else handle(request, response);
       },
       {
         headersTimeout: this.#readTimeoutMs,

@@ -167,6 +167,7 @@ export class NodePorts {
       ui: repair.defer,
       // The member checks the deferred requests again.
       refusesCommonNames: () => false,
+      isAuthEnabled: () => false,
     });
     for (const { listener, serves } of this.listening) {
       if (serves.endsWith("http")) listener.serveEarly(handler);
@@ -189,6 +190,7 @@ export class NodePorts {
       v2: v2?.handler,
       ui: ui?.handler,
       largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).large_requests,
+      isAuthEnabled: () => member.store.auth.isEnabled,
       refusesCommonNames: () =>
         config.clientTls.clientCertAuth && config.grpc.gateway && member.store.auth.isEnabled,
     });
@@ -224,7 +226,7 @@ export class NodePorts {
     health: HealthOptions,
     parts: Pick<
       ClientHttpOptions,
-      "gateway" | "v2" | "ui" | "refusesCommonNames" | "largeRequestsBytesMax"
+      "gateway" | "v2" | "ui" | "isAuthEnabled" | "refusesCommonNames" | "largeRequestsBytesMax"
     >,
   ): HttpHandler {
     const { http, listen, clustering } = this.#options.config;

@@ -227,7 +227,7 @@ const table = [
   s("self-signed-cert-validity", "uint", "1", "Years for which a generated certificate is valid."),
   s("cipher-suites", "list", "", "Cipher suites, by their IANA names; empty means the defaults. If none is of TLS 1.3, all of those are allowed."),
   s("cors", "origins", "", "Origins whose web pages may call this server; * allows all. Without this flag, no other origin may."),
-  s("host-whitelist", "set", "", "Host names accepted in plain HTTP requests; * allows all.\n    Without this flag all are accepted, except that a browser on this machine must use one of the member's own names."),
+  s("host-whitelist", "set", "", "Host names accepted in plain HTTP requests; * allows all.\n    Without this flag all are accepted, except a browser's that may come from DNS rebinding."),
   s("tls-min-version", "string", "TLS1.2", "Minimum TLS version: TLS1.2 or TLS1.3."),
   s("tls-max-version", "string", "", "Maximum TLS version: TLS1.2 or TLS1.3; empty means the highest supported."),
 

@@ -12,17 +12,22 @@ let port: number;
 /** The methods of the requests that were let in. */
 let methods: string[];
 let options: AccessOptions;
+/** The address at which requests seem to arrive. */
+let localAddress: string;
 
 beforeEach(async () => {
   methods = [];
+  localAddress = "127.0.0.1";
   options = {
     corsOrigins: undefined,
     hostWhitelist: undefined,
     ownHosts: ["this-machine"],
+    isAuthEnabled: () => false,
     refusesCommonNames: () => false,
     logger: LOGGER,
   };
   server = createServer((asked, response) => {
+    Object.defineProperty(asked.socket, "localAddress", { value: localAddress });
     if (!new AccessControl(options).admits(asked, response, "/v3/kv/put")) return;
     methods.push(asked.method!);
     response.end();
@@ -99,6 +104,52 @@ describe("a name that a site's owner let point to this machine", () => {
     for (const host of ["localhost:1", "a.localhost", "[::1]", "127.0.0.1", "this-machine:2379"]) {
       expect(await ask("GET", { ...browser, host })).toMatchObject({ status: 200 });
     }
+  });
+
+  describe("at another address than loopback", () => {
+    const page = { ...browser, host: "evil.example", connection: "keep-alive" };
+    const basic = { authorization: "Basic YTpi" };
+    const statusOf = async (headers: Record<string, string>) =>
+      (await ask(headers.origin ? "POST" : "GET", { ...page, ...headers })).status;
+    beforeEach(() => {
+      localAddress = "198.51.100.2";
+    });
+
+    it.each([
+      ["a read", {}],
+      ["a write", rebound],
+      ["a hidden origin", { origin: "null" }],
+      ["a name like a private one", { host: "a.internal.example" }],
+      ["a name that ends with a dot", { host: "example." }],
+      ["a proxy's headers", { ...rebound, ...basic, "x-forwarded-proto": "https" }],
+      ["a proxy without a login", { ...rebound, connection: "close" }],
+    ])("is refused with %s", async (_, headers) => {
+      expect(await statusOf(headers)).toBe(421);
+    });
+
+    it.each([
+      ["a program", { "user-agent": "curl/8" }],
+      ["a monitor", { "user-agent": "Mozilla/5.0 (compatible; Uptime/2.0)" }],
+      ["a read through a proxy with TLS", { "sec-fetch-site": "none" }],
+      ["a write through it", { host: "etcd.example", origin: "https://etcd.example" }],
+      ["a proxy with a login", { ...rebound, ...basic, connection: "close" }],
+      ["a container's name", { host: "etcd:2379", origin: "http://etcd:2379" }],
+      ["a private domain", { host: "etcd.default.svc.cluster.local" }],
+    ])("is not suspected of %s", async (_, headers) => {
+      expect(await statusOf(headers)).toBe(200);
+    });
+
+    it("is served if --cors names the page", async () => {
+      options = { ...options, corsOrigins: ["http://good.example"] };
+      expect(await statusOf({ host: "etcd.example", origin: "http://good.example" })).toBe(200);
+      expect(await statusOf({ host: "good.example" })).toBe(200);
+      expect(await statusOf({})).toBe(421);
+    });
+
+    it("is served while authentication is on", async () => {
+      options = { ...options, isAuthEnabled: () => true };
+      expect(await statusOf(rebound)).toBe(200);
+    });
   });
 
   it("may be named by --host-whitelist", async () => {

@@ -11,11 +11,12 @@ export interface AccessOptions {
    */
   readonly corsOrigins: readonly string[] | undefined;
   /**
-   * Host names accepted without TLS. With "*": all. Undefined: browsers on this
-   * machine may only use names that are sure to mean this machine, including `ownHosts`.
+   * Host names accepted without TLS. With "*": all. Undefined: all but those with which a
+   * foreign site's page may be calling; `ownHosts` are trusted.
    */
   readonly hostWhitelist: readonly string[] | undefined;
   readonly ownHosts: readonly string[];
+  readonly isAuthEnabled: () => boolean;
   /**
    * Whether the common name of a client's certificate would be taken for its identity over gRPC:
    * client certificates are demanded, the gateway serves, and auth is on. The gateway can't carry
@@ -24,6 +25,9 @@ export interface AccessOptions {
   readonly refusesCommonNames: () => boolean;
   readonly logger: Logger;
 }
+
+/** Names that nobody can register in the public DNS: those without a dot, and reserved domains. */
+const PRIVATE_NAME = /^[^.]+$|\.(internal|local|home\.arpa)$/;
 
 const COMMON_NAME =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
@@ -69,16 +73,32 @@ export class AccessControl {
 
   #admitsHost(request: HttpRequest, response: HttpResponse): boolean {
     if (this.#allowsAllHosts) return true;
-    const { hostWhitelist, ownHosts } = this.#options;
     const host = hostName(request.headers.host ?? "");
-    if (hostWhitelist === undefined) {
-      if (!isOfBrowser(request) || !isLoopback(request.socket)) return true;
-      if (namesThisMachine(host) || ownHosts.includes(host)) return true;
-    } else if (hostWhitelist.includes(host)) return true;
+    if (this.#options.hostWhitelist?.includes(host) ?? !this.#mayBeRebound(request)) return true;
     const message = "rejecting HTTP request to prevent DNS rebinding attacks";
     this.#options.logger.warn(message, { host });
     respondError(response, 421, rebindingText(host));
     return false;
+  }
+
+  /**
+   * Whether this may come from a page whose site has pointed its own name at this server. Such a
+   * page can add headers like X-Forwarded-Proto, so only those that the browser controls count.
+   */
+  #mayBeRebound(request: HttpRequest): boolean {
+    if (!isOfBrowser(request)) return false;
+    const { host = "", origin, "sec-fetch-site": site } = request.headers;
+    // A page with TLS has checked the certificate of a proxy. Its reads have no Origin, but browsers
+    // send Sec-Fetch-Site only over TLS and to localhost.
+    if (origin === undefined ? site !== undefined : origin.startsWith("https://")) return false;
+    if (origin !== undefined && this.#allowsAllOrigins) return false;
+    const { ownHosts, corsOrigins = [], isAuthEnabled } = this.#options;
+    const trusted = [...ownHosts, ...corsOrigins.map(hostOfOrigin)];
+    const isTrusted = (name: string) => namesThisMachine(name) || trusted.includes(name);
+    if (isTrusted(hostName(host)) || isTrusted(hostOfOrigin(origin ?? "null"))) return false;
+    // A neighbour can claim a private name, and would gain access to a port on loopback.
+    if (isLoopback(request.socket)) return true;
+    return !isAuthEnabled() && !PRIVATE_NAME.test(hostName(host)) && !hasProxyLogin(request);
   }
 
   #hasCommonName(socket: TLSSocket): boolean {
@@ -116,6 +136,15 @@ function allowsAll(list: readonly string[] | undefined): boolean {
  */
 function isReading({ method = "", upgrade }: HttpRequest): boolean {
   return !upgrade && ["GET", "HEAD", "OPTIONS"].includes(method);
+}
+
+function hostOfOrigin(origin: string): string {
+  return hostName(origin.replace(/^https?:\/\//, ""));
+}
+
+/** Whether a proxy has passed a password on. No page can make its browser close the connection. */
+function hasProxyLogin({ headers }: HttpRequest): boolean {
+  return headers.connection === "close" && /^Basic /.test(String(headers.authorization));
 }
 
 function isLoopback({ localAddress = "" }: Socket): boolean {

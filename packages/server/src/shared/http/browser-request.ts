@@ -19,7 +19,8 @@ export function isOfBrowser({ headers }: HttpRequest): boolean {
   // Not its other Sec-Fetch headers: scripts in Node send some of those.
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
   const agent = String(headers["user-agent"] ?? "");
-  return agent.startsWith("Mozilla/") && !agent.includes("PowerShell/");
+  // Uptime monitors call themselves "Mozilla/5.0 (compatible; …)".
+  return agent.startsWith("Mozilla/") && !/PowerShell\/|\(compatible;/.test(agent);
 }
 
 /** Without the port; IPv6 addresses lose their brackets, as Go's SplitHostPort does it. */

@@ -54,6 +54,7 @@ function optionsOf(
     corsOrigins: ["*"],
     hostWhitelist: ["*"],
     ownHosts: [],
+    isAuthEnabled: () => false,
     refusesCommonNames: () => false,
     ...rest,
   };

@@ -2,7 +2,6 @@
 // the messages of join.proto. Members without --join respond with 404, as etcd does.
 import type { TLSSocket } from "node:tls";
 import { joinpb } from "@kvorum/api";
-import { isOfBrowser } from "../../../../shared/http/browser-request.js";
 import { respondError, respondNotFound } from "../../../../shared/http/respond.js";
 import { headerOf } from "../peer-headers.js";
 import { decoded, readRequest, respondBytes } from "./bodies.js";
@@ -24,8 +23,7 @@ export interface EmptyMember {
 export async function serveJoin({ host }: HandlerParts, exchange: Exchange): Promise<void> {
   const { request, response } = exchange;
   const sponsor = host.sponsor();
-  // A web page must not be able to enrol its own server.
-  if (sponsor === undefined || isOfBrowser(request)) return respondNotFound(response);
+  if (sponsor === undefined) return respondNotFound(response);
   if (request.method === "GET") return respondPresence(exchange, sponsor.presence());
   if (refuseMethod(exchange, "POST")) return;
   const body = await readRequest(exchange);
