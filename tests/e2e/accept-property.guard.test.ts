@@ -5,6 +5,8 @@ import { type Client, op } from "@kvorum/client";
 import { revisionKeyMain, revisionKeySub } from "@kvorum/mvcc";
 import { afterAll, describe, expect, test } from "vitest";
 import { diskEngines } from "../support/engines.js";
+import { etcdOf } from "../support/etcd-adoption.js";
+import { findRestorer } from "../support/processes.js";
 import {
   type Cost,
   DAMAGE_KINDS,
@@ -12,7 +14,7 @@ import {
   markedValue,
   revisionId,
 } from "../support/random-damage.js";
-import { SoleMember, valuesOf } from "../support/salvage.js";
+import { type RestoreOptions, SoleMember, valuesOf } from "../support/salvage.js";
 import { sampleOf } from "../support/sample.js";
 import { rollBackStore, storeOf } from "../support/store-damage.js";
 
@@ -23,6 +25,9 @@ import { rollBackStore, storeOf } from "../support/store-damage.js";
  * 2. No more is lost than the damaged pages and those below them.
  * 3. No revoked access works, and a cluster that never had authentication is open.
  * 4. If nothing can be read, the error asks for a snapshot, and with one nothing is lost.
+ * 5. The revision never falls, and rises only with a reported loss.
+ * 6. With the snapshot that the member was restored from, nothing is lost. An earlier or a later
+ *    one of that cluster is refused, even with --force.
  *
  * A whole salvage takes a second, so the engines' readers alone get many more rounds of property 2.
  * KVORUM_SEED repeats a round, and KVORUM_SEEDS makes more.
@@ -32,6 +37,18 @@ const ROUNDS = Number(KVORUM_SEEDS ?? (KVORUM_SEED === undefined ? 4 : 1));
 const SEEDS = Array.from({ length: ROUNDS }, (_, i) => Number(KVORUM_SEED ?? 0) + i);
 const READS_PER_ROUND = 3 * DAMAGE_KINDS.length;
 const ROOT = { username: "root", password: "root's password" };
+
+const { path: etcd, test: testWithEtcd } = etcdOf("3.7");
+const BUMP = ["--bump-revision=1000", "--mark-compacted"];
+/** How the member's history has begun. */
+const BEGINNINGS: Record<string, RestoreOptions> = {
+  "restored with its revisions": {},
+  restored: { flags: [] },
+  "restored with a bump": { flags: BUMP },
+  "migrated with its revisions": { etcd },
+  migrated: { etcd, flags: [] },
+  "migrated by etcdutl with a bump": { etcd, etcdutl: findRestorer(etcd), flags: BUMP },
+};
 
 interface Write {
   readonly key: string;
@@ -58,13 +75,20 @@ class Fixture {
     this.hasAuth = hasAuth;
   }
 
-  async create(): Promise<this> {
+  async create(beginning: RestoreOptions): Promise<this> {
     const { member, hasAuth } = this;
     const options = hasAuth ? { auth: ROOT } : {};
-    await member.restore(async (client) => {
-      await this.#write(client, "put", numbers(0, 200));
+    const before = async (client: Client) => {
+      await this.#write(client, "put", numbers(0, 100));
+      await member.saveSnapshot(client, "earlier.db");
+      await this.#write(client, "put", numbers(100, 200));
       if (hasAuth) await addUsers(client);
-    });
+    };
+    const later = async (client: Client) => {
+      await client.kv.put("key0001", "written after the snapshot");
+      await member.saveSnapshot(client, "later.db");
+    };
+    await member.restore(before, { ...beginning, later });
     await member.with(async (client) => {
       if (hasAuth) await client.auth.enable();
     });
@@ -85,13 +109,13 @@ class Fixture {
     }, options);
     await member.with((client) => this.#write(client, "put", numbers(700, 720)), options);
     this.stored = this.writes.at(-1)!.main;
-    const before = member.copyTo("before");
+    const older = member.copyTo("before");
     await member.with(async (client) => {
       await this.#write(client, "put", [3, 720]);
       await this.#write(client, "delete", [4]);
       if (hasAuth) await client.auth.userRevokeRole("demoted", "root");
     }, options);
-    rollBackStore(member.dataDir, storeOf(before));
+    rollBackStore(member.dataDir, storeOf(older));
     member.copyTo("seed");
     return this;
   }
@@ -162,6 +186,17 @@ async function salvage(fixture: Fixture, cost: Cost): Promise<string> {
   return out;
 }
 
+/** Runs `kvorumutl accept` with the snapshots from before the restore. @returns its report */
+async function salvageFromBefore({ member }: Fixture): Promise<string> {
+  for (const name of ["earlier.db", "later.db"]) {
+    const { err } = await member.accept("--force", "--from", member.path(name));
+    expect(err, "a foreign source is taken").toContain(`${name} is of another history`);
+  }
+  const { out, err } = await member.accept("--from", member.path("founding.db"));
+  expect(out + err).toContain("Nothing is given up");
+  return out;
+}
+
 /** Whether the report lists the revision. "Any other revision" does not count. */
 function isListed(report: string, { main }: Write): boolean {
   return [...report.matchAll(/^ {2}revisions? (from )?(\d+)(?: to (\d+))?/gm)].some(
@@ -196,14 +231,14 @@ function checkValues(
   expect(unnamed, "a difference is not reported").toEqual([]);
 }
 
-async function round(fixture: Fixture, seed: number): Promise<string> {
+async function round(fixture: Fixture, seed: number, run: typeof salvage): Promise<string> {
   const { member, hasAuth } = fixture;
   member.resetTo("seed");
   const kind = DAMAGE_KINDS[seed % DAMAGE_KINDS.length]!;
   const { story, cost } = damageStore(storeOf(member.dataDir), { kind, prng: createPrng(seed) });
   let report = "";
   try {
-    report = await salvage(fixture, cost);
+    report = await run(fixture, cost);
     const password = /the password (\w+)/.exec(report)?.[1];
     await member.with(async (anonymous, signIn) => {
       const root = hasAuth ? signIn({ ...ROOT, ...(password && { password }) }) : anonymous;
@@ -214,6 +249,8 @@ async function round(fixture: Fixture, seed: number): Promise<string> {
         );
       }
       checkValues(fixture, { values: await valuesOf(root), report, cost });
+      const rise = (await root.kv.get("key0001")).header!.revision - fixture.writes.at(-1)!.main;
+      expect(Math.sign(rise), "the revision").toBe(report.includes("Nothing is given up") ? 0 : 1);
     });
     if (report.includes("rebuilt from")) return "rebuilt from the snapshot";
     if (report.includes("Nothing is given up")) return "no loss";
@@ -266,25 +303,42 @@ async function readRound(fixture: Fixture, seed: number): Promise<void> {
 }
 
 describe.each(sampleOf(diskEngines()))("with %s", (engine) => {
-  const fixtures = new Map<boolean, Promise<Fixture>>();
-  const fixtureFor = (seed: number) => {
+  const beginnings = sampleOf(Object.keys(BEGINNINGS));
+  const fixtures = new Map<string, Promise<Fixture>>();
+  const fixtureFor = (seed: number, beginning: string) => {
     const hasAuth = seed % 5 !== 4;
-    if (!fixtures.has(hasAuth)) fixtures.set(hasAuth, new Fixture(engine, { hasAuth }).create());
-    return fixtures.get(hasAuth)!;
+    const key = `${hasAuth} ${beginning}`;
+    if (!fixtures.has(key))
+      fixtures.set(key, new Fixture(engine, { hasAuth }).create(BEGINNINGS[beginning]!));
+    return fixtures.get(key)!;
   };
-  const outcomes: Record<string, number> = {};
-  afterAll(() => console.log(engine, outcomes));
-
+  const testFor = (beginning: string) => ("etcd" in BEGINNINGS[beginning]! ? testWithEtcd : test);
   // In RocksDB, seed 6 corrupts a block that a compaction reads, and seed 9 removes a blob file.
   const seeds = engine === "rocksdb" && !KVORUM_SEED && !KVORUM_SEEDS ? [6, 9] : SEEDS;
-  test.each(seeds)("a salvage claims only what is true, seed %i", async (seed) => {
-    const outcome = await round(await fixtureFor(seed), seed);
-    outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+
+  describe.each(beginnings)("%s", (beginning) => {
+    const outcomes: Record<string, number> = {};
+    afterAll(() => console.log(engine, beginning, outcomes));
+
+    for (const seed of seeds) {
+      testFor(beginning)(`a salvage claims only what is true, seed ${seed}`, async () => {
+        const outcome = await round(await fixtureFor(seed, beginning), seed, salvage);
+        outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+      });
+    }
+    for (const seed of KVORUM_SEEDS ? seeds : sampleOf(seeds)) {
+      testFor(beginning)(`only the founding snapshot is taken, seed ${seed}`, async () => {
+        const found = await round(await fixtureFor(seed, beginning), seed, salvageFromBefore);
+        const outcome = `with sources from before: ${found}`;
+        outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
+      });
+    }
   });
 
   // RocksDB has no reader of its own, and may lose a whole file.
-  test.each(engine === "rocksdb" ? [] : SEEDS)(
-    "the reader loses only what is damaged, seed %i",
-    async (seed) => readRound(await fixtureFor(seed), seed),
-  );
+  for (const seed of engine === "rocksdb" ? [] : SEEDS) {
+    testFor(beginnings[0]!)(`the reader loses only what is damaged, seed ${seed}`, async () =>
+      readRound(await fixtureFor(seed, beginnings[0]!), seed),
+    );
+  }
 });

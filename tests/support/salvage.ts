@@ -5,11 +5,23 @@ import { Client } from "@kvorum/client";
 import { run } from "../../packages/ctl/src/test-support.js";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
 import { startEmbedded } from "../../packages/server/src/embed.js";
-import { scratchDirectory } from "./processes.js";
+import { scratchDirectory, startEtcd } from "./processes.js";
 
 export interface StartOptions {
   readonly flags?: Readonly<Record<string, string | number | boolean>>;
   readonly auth?: { readonly username: string; readonly password: string };
+}
+
+type Work = (client: Client) => Promise<unknown>;
+
+export interface RestoreOptions {
+  /** The path of the etcd that runs the earlier cluster. Default: Kvorum runs it. */
+  readonly etcd?: string;
+  /** The path of the etcdutl that restores. Default: kvorumutl does. */
+  readonly etcdutl?: string;
+  /** Default: those that keep the revisions. */
+  readonly flags?: readonly string[];
+  readonly later?: Work;
 }
 
 /** A sole member in this process, for the tests of a salvage. */
@@ -41,7 +53,7 @@ export class SoleMember {
       onLogLine: (line) => {
         this.log += line;
       },
-      flags: { "bcrypt-cost": 4, ...flags },
+      flags: { "bcrypt-cost": 4, "adopt-etcd-data": true, ...flags },
     });
     const clients: Client[] = [];
     const signIn = (auth: StartOptions["auth"]) => {
@@ -72,21 +84,45 @@ export class SoleMember {
     ]);
   }
 
-  /** Restores the member from its own snapshot, so that its WAL is no longer complete. */
-  async restore(work: (client: Client) => Promise<unknown> = async () => {}): Promise<this> {
-    await this.with(async (client) => {
+  repair(...flags: string[]) {
+    return run(kvorumutl, ["repair", "--data-dir", this.dataDir, ...flags]);
+  }
+
+  /** Starts a real etcd on the data directory for the time of `work`. */
+  async withEtcd(etcd: string, work: Work): Promise<void> {
+    // With the peer URL of a restore, the member has the same id before and after it.
+    const url = "http://localhost:2380";
+    const args = [`--initial-advertise-peer-urls=${url}`, `--initial-cluster=default=${url}`];
+    args.push("--bcrypt-cost=4");
+    const server = await startEtcd(etcd, { dataDir: this.dataDir, args });
+    const client = new Client({ endpoints: [server.endpoint] });
+    try {
+      await work(client);
+    } finally {
+      await client.close();
+      await server.stop();
+    }
+  }
+
+  /**
+   * Restores the member from founding.db, so that its WAL is no longer complete. That snapshot is
+   * of an earlier cluster, after `work`. The cluster then does `later`.
+   */
+  async restore(work: Work = async () => {}, options: RestoreOptions = {}): Promise<this> {
+    const { etcd, etcdutl, flags = ["--bump-revision=0"], later } = options;
+    const live = async (client: Client) => {
       await work(client);
       await this.saveSnapshot(client, "founding.db");
-    });
+      await later?.(client);
+    };
+    await (etcd === undefined ? this.with(live) : this.withEtcd(etcd, live));
     rmSync(this.dataDir, { recursive: true });
-    const flags = ["--data-dir", this.dataDir, "--backend", this.engine, "--bump-revision=0"];
-    const restored = await run(kvorumutl, [
-      "snapshot",
-      "restore",
-      this.path("founding.db"),
-      ...flags,
-    ]);
-    if (restored.code !== 0) throw new Error(restored.err);
+    const args = ["snapshot", "restore", this.path("founding.db"), "--data-dir", this.dataDir];
+    if (etcdutl !== undefined) execFileSync(etcdutl, [...args, ...flags], { stdio: "pipe" });
+    else {
+      const restored = await run(kvorumutl, [...args, "--backend", this.engine, ...flags]);
+      if (restored.code !== 0) throw new Error(restored.err);
+    }
     return this;
   }
 

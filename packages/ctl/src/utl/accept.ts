@@ -20,7 +20,7 @@ export const accept = utlVerb({
     "wal-dir": flag.string("Path to the WAL directory (use --data-dir if none given)"),
     from: flag.strings("Snapshots or stopped members' directories to take lost records from", []),
     "dry-run": flag.bool("Only say what would be salvaged, and what is lost"),
-    force: flag.bool("Accept a loss of unknown keys, leave other members, take unproven sources"),
+    force: flag.bool("Accept a loss that is not known in full, and leave other members behind"),
     backend: backendFlag,
   },
   argsUsed: 0,
@@ -46,7 +46,7 @@ export const accept = utlVerb({
       return goesOn;
     };
     const onProgress = (done: number, all: number) => bar.update(done, all);
-    const options = { ...location, clock: nodeClock, sources, isForced, approve, onProgress };
+    const options = { ...location, clock: nodeClock, sources, approve, onProgress };
     // It brings much of the server along, which the other verbs don't need.
     const { salvageDataDir } = await import("@kvorum/server/salvage");
     const member = { dataDir, walDir, backends: [flags.backend], inputs: sources };

@@ -3,7 +3,7 @@ import { parseBackupUrl } from "@kvorum/backup";
 import { humanBytes, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import type { Plan, PlanContext, RepairReport } from "@kvorum/server/repair";
+import type { Plan, PlanContext, RepairReport, SourceContext } from "@kvorum/server/repair";
 import { engineOf, loadStoredEngine, readStoredEngine } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
@@ -23,14 +23,14 @@ const flags = {
   backend: flag.string("The module that wrote the data, if its engine is not built in"),
   snapshot: flag.string("Take the store from this snapshot file of the cluster, also one of etcd"),
   "skip-hash-check": flag.bool("Ignore the snapshot's hash (required if copied from etcd's files)"),
-  force: flag.bool("Take a snapshot although nothing shows that it is of the member's history"),
+  force: flag.bool("Take a snapshot whose history is neither proven nor refuted"),
   "backup-url": flag.string("Take the store from this backup: file:///DIR or s3://BUCKET/PREFIX"),
   ...accessFlags,
   "dry-run": flag.bool("Check the source against the WAL, without repairing"),
 } as const;
 
 type Given = FlagValues<typeof flags>;
-type Planner = (context: PlanContext) => Promise<Plan>;
+type Planner = (context: PlanContext & SourceContext) => Promise<Plan>;
 
 /** How often progress is logged where no terminal shows a bar. */
 const PROGRESS_LINE_MS = 5_000;

@@ -4,6 +4,8 @@ import { goQuote, hexId } from "@kvorum/base";
 import type { Losses, Origins, RevisionRange, SalvageReport } from "@kvorum/server/salvage";
 import { authCommands } from "./auth-commands.js";
 
+const KEEPS_ALL = "Nothing is given up, and the member stays in its cluster.";
+
 /** What a salvage has found, and what it is about to do. */
 export function describeSalvage(
   report: SalvageReport,
@@ -12,17 +14,23 @@ export function describeSalvage(
   if (report.kind === "intact") {
     return ["Every record is readable, and the store's digest shows no loss. Nothing is given up."];
   }
-  if (report.kind === "interrupted") return ["An earlier salvage has only its last steps left."];
-  if (report.kind === "repair") {
-    return [
-      ...describeOrigins(report),
-      "Nothing is given up, and the member stays in its cluster.",
-    ];
+  if (report.kind === "interrupted") {
+    const outcome = report.isRepair
+      ? KEEPS_ALL
+      : "A new history begins, with the loss that it reported.";
+    return ["An earlier run has built the new store, and only the switch to it is left.", outcome];
   }
-  const { losses, otherMembers } = report;
+  if (report.kind === "repair") {
+    return [...describeOrigins(report), KEEPS_ALL];
+  }
+  const { losses, otherMembers, unproven } = report;
   const { unknown, buckets, log, authentication, revision } = losses;
   return [
     ...describeOrigins(report),
+    ...unproven.flatMap((name) => [
+      `Nothing proves that ${name} is of this member's history. If it is not, keys are lost or wrong.`,
+      "If you are sure that it is, kvorumutl repair --force may take it and keep the history.",
+    ]),
     ...describeRevisions(losses),
     ...describeBuckets(losses),
     ...describeLog(losses),
@@ -45,6 +53,7 @@ export function reasonsForForce(report: SalvageReport): string[] {
   if (report.kind !== "loss") return [];
   const { unknown, buckets, log, authentication } = report.losses;
   return [
+    report.unproven.length > 0 && "the history of a source is not proven",
     unknown.length > 0 && "the keys of some lost revisions are unknown",
     buckets.length > 0 && "records other than revisions are lost",
     (log.gap ?? log.damage) !== undefined && "entries of the WAL are or may be lost",
@@ -54,9 +63,10 @@ export function reasonsForForce(report: SalvageReport): string[] {
 }
 
 /** @param kept where the old store is */
-export function describeOutcome({ kind }: SalvageReport, kept: string | undefined): string[] {
-  if (kind === "intact") return [];
-  const until = kind === "repair" ? " until the next repair" : "";
+export function describeOutcome(report: SalvageReport, kept: string | undefined): string[] {
+  if (report.kind === "intact") return [];
+  const isRepair = report.kind === "interrupted" ? report.isRepair : report.kind === "repair";
+  const until = isRepair ? " until the next repair" : "";
   return [
     "The store is salvaged. Start the member.",
     ...(kept === undefined ? [] : [`The damaged data are kept in ${kept}${until}.`]),

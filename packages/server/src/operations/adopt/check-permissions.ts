@@ -11,6 +11,7 @@ import { bytesToLatin1, type LeaseId, type LogIndex, latin1ToBytes } from "@kvor
 import { type Entry, EntryType } from "@kvorum/raft";
 import type { WalLocation } from "../../data-dir/judge/wal-summary.js";
 import type { Logger } from "../../shared/observe/logger.js";
+import { putsOf } from "../../state-machine/apply/written-keys.js";
 import { AuthApplier } from "../../state-machine/auth/auth-applier.js";
 import { ROOT } from "../../state-machine/auth/auth-info.js";
 import { AuthStore } from "../../state-machine/auth/auth-store.js";
@@ -100,15 +101,6 @@ async function readLeasedKeys({ bolt }: EtcdDatabase, proposals: readonly Decode
   }
   for (const [key, lease] of leaseByKey) leased.get(lease)!.add(key);
   return leased;
-}
-
-/** Those of both branches, and of nested transactions. */
-function putsOf({ put, txn }: Partial<DecodedProposal>): etcdserverpb.PutRequest[] {
-  if (txn === undefined) return put === undefined ? [] : [put];
-  return [...txn.success, ...txn.failure].flatMap(({ request }) => {
-    if (request?.$case === "requestPut") return [request.value];
-    return request?.$case === "requestTxn" ? putsOf({ txn: request.value }) : [];
-  });
 }
 
 /** Source: checkTxnReqsPermission of etcd 3.6.5. */

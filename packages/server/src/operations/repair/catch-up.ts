@@ -15,16 +15,26 @@ import { Quota } from "../../state-machine/quota.js";
 import type { BuiltStore } from "../../state-machine/store/install-snapshot.js";
 import { replayLimits } from "../offline/limits.js";
 import { OfflineStore } from "../offline/offline-store.js";
+import { otherHistory } from "./placement.js";
+import { describeContradiction } from "./refute-store.js";
 import type { NewStore, RepairContext } from "./sources/source.js";
+
+interface Replay {
+  /** Where the store is. */
+  readonly position: Position;
+  readonly last: LogIndex;
+  readonly expected: NewStore["expected"];
+}
 
 /** The entry up to which `catchUp` can bring a store. The member applies the rest at startup. */
 export function catchUpTarget(
   { wal, settings }: RepairContext,
   { head, placement }: Pick<NewStore, "head" | "placement">,
 ): Position {
-  // A store beyond the WAL has no entries to apply. A newly restored store must stay unchanged,
-  // because at startup the member compares it with the origin that the WAL records.
-  if (placement === "beyond" || head.term === FOUNDING_TERM) return head;
+  // A store beyond the WAL has no entries to apply. A restored store without its origin must stay
+  // unchanged, because at startup the member compares it with the origin that the WAL records.
+  const lacksOrigin = head.term === FOUNDING_TERM && head.history?.origin === undefined;
+  if (placement === "beyond" || lacksOrigin) return head;
   // Whether a learner was added or refused depends on --max-learners. Without the member's settings
   // that is unknown, so the replay stops before such an entry.
   const undecided = settings ? undefined : wal.nextLearnerAddition(head.index);
@@ -34,12 +44,13 @@ export function catchUpTarget(
 
 /**
  * Applies the entries after `position` up to `last`, frees unused space, and closes the store.
- * @throws "NO_SPACE" before the disk is full; errors of the WAL and of the engine
+ * @throws "NO_SPACE" before the disk is full; RepairError "UNSUITABLE" if the store misses an
+ *   `expected` revision; errors of the WAL and of the engine
  */
 export async function catchUp(
   context: RepairContext,
   { backend, directory }: BuiltStore,
-  { position, last }: { readonly position: Position; readonly last: LogIndex },
+  { position, last, expected }: Replay,
 ): Promise<void> {
   const { fs, engine, clock, wal, settings } = context;
   const history = historyOf(context, { backend, position, log: wal });
@@ -55,7 +66,7 @@ export async function catchUp(
   const store = await OfflineStore.over({ ...place, ...replaying }, base, backend);
   try {
     const { compactRevision } = store;
-    await applyEntries(context, store, { first: position.index + 1, last });
+    await applyEntries(context, store, { position, last, expected });
     const { sizeBytes, sizeInUseBytes } = (await store.committed()).stat();
     // Some engines can't report the space that a compaction has freed, so any compaction counts.
     const isSparse =
@@ -73,8 +84,9 @@ export async function catchUp(
 async function applyEntries(
   { fs, dataDir, wal, signal, onProgress }: RepairContext,
   store: OfflineStore,
-  { first, last }: Readonly<Record<"first" | "last", LogIndex>>,
+  { position, last, expected = [] }: Replay,
 ): Promise<void> {
+  const first = position.index + 1;
   const reader = new EntryReader({ fs, directory: dataDir.walDirectory });
   const reserve = new DiskReserve(fs, dataDir.memberDirectory);
   const wanted = { first, last, bytesMax: replayLimits.readBytesMax };
@@ -85,6 +97,9 @@ async function applyEntries(
     onProgress(doneBytes, Math.ceil((doneBytes * (last - first + 1)) / (entry.index - first + 1)));
     await reserve.admit(entry.data.length);
     await store.applyLogged(entry);
+    const known = expected.find(({ index }) => index === entry.index);
+    if (known !== undefined && known.revision !== store.revision)
+      throw otherHistory(describeContradiction({ ...known, revision: store.revision }, known));
   }
 }
 

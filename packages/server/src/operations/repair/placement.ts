@@ -75,6 +75,13 @@ export function provesHistory(wal: MemberWal, history: History | undefined): boo
   return found.kind === "same";
 }
 
+/** As `provesHistory`, but it doesn't throw. */
+export function isSameHistory(stored: History | undefined, known: History | undefined): boolean {
+  if (stored === undefined || known === undefined) return false;
+  const store = { name: "the store", history: stored };
+  return compareHistories(store, { name: "the member", history: known }).kind === "same";
+}
+
 /** The part of `placeStore` that needs only the index and the term. */
 export function placePosition(
   wal: MemberWal,
@@ -104,7 +111,7 @@ export function placePosition(
  * Whether this member is the only voter, both at the commit index and at the log's end. If so, no
  * entry can have been committed without it.
  */
-function isSoleVoter(wal: MemberWal): boolean {
+export function isSoleVoter(wal: MemberWal): boolean {
   return [wal.hardState.commit, wal.lastIndex].every((index) => {
     const voters = [...wal.membersAt(index)].filter(([, { isVoter }]) => isVoter);
     return voters.length === 1 && voters[0]![0] === wal.memberId;
@@ -112,7 +119,7 @@ function isSoleVoter(wal: MemberWal): boolean {
 }
 
 /** @param evidence the fact that shows that the histories differ */
-function otherHistory(evidence: string): RepairError {
+export function otherHistory(evidence: string): RepairError {
   const what = "the store is of another history, as from before a restore or --force-new-cluster";
   return new RepairError("UNSUITABLE", `${what}: ${evidence}`);
 }

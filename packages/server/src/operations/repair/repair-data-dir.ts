@@ -10,7 +10,7 @@ import { openWalForRepair } from "./open-wal.js";
 import { RepairError } from "./repair-error.js";
 import { beginRepair, switchStore } from "./replace-store.js";
 import { ownWal } from "./sources/local-sources.js";
-import type { Plan, PlanContext, RepairContext } from "./sources/source.js";
+import type { Plan, PlanContext, RepairContext, SourceContext } from "./sources/source.js";
 
 export interface RepairDataDirOptions
   extends Pick<MemberOptions, "fs" | "clock" | "dataDir" | "walDir" | "lockDirectory" | "signal">,
@@ -21,7 +21,7 @@ export interface RepairDataDirOptions
    * Checks the source, and plans the repair. If undefined, the source is the member's own WAL,
    * which must be complete.
    */
-  readonly plan: ((context: PlanContext) => Promise<Plan>) | undefined;
+  readonly plan: ((context: PlanContext & SourceContext) => Promise<Plan>) | undefined;
   readonly isDryRun: boolean;
 }
 
@@ -53,7 +53,7 @@ export async function repairDataDir(options: RepairDataDirOptions): Promise<Repa
   try {
     const member = { fs, engine, dataDir, warn };
     const wal = await openWalForRepair(member, { isDurable: !isDryRun });
-    const { build, ...plan } = await (options.plan?.({ fs, dataDir, wal, signal }) ??
+    const { build, ...plan } = await (options.plan?.({ ...member, clock, wal, signal }) ??
       planFromWal(wal));
     const report = { ...plan, walLastIndex: wal.lastIndex, evidence: undefined };
     if (isDryRun) return report;

@@ -63,7 +63,7 @@ export async function buildNewStore(
   open: (directory: string) => Promise<Backend>,
 ): Promise<NewStore> {
   await removeUnusedStores(context);
-  const { head } = store;
+  const { head, expected } = store;
   const { index, term } = catchUpTarget(context, store);
   const staged = StagedStore.for(context, "repair", index);
   const backend = await staged.build({
@@ -75,7 +75,7 @@ export async function buildNewStore(
   const built = { backend, directory: staged.directory };
   try {
     if (index === head.index) await backend.close();
-    else await catchUp(context, built, { position: head, last: index }).catch(throwFault);
+    else await catchUp(context, built, { position: head, last: index, expected }).catch(throwFault);
   } catch (error) {
     // A store that has failed reports the same error again when it is closed.
     await backend.close().catch(() => {});

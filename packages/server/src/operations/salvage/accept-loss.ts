@@ -28,7 +28,7 @@ export async function acceptLoss(
   knownRevision: number,
 ): Promise<string | undefined> {
   const { own, stores, clock, approve } = member;
-  const { base, taken } = store;
+  const { base, taken, unproven } = store;
   const log = await readSalvageLog(member, base.position);
   if (log.gap !== undefined && (await hasReceived(member, log.gap.last))) {
     const what = "the member has received a newer store from its leader";
@@ -45,7 +45,8 @@ export async function acceptLoss(
   const wholeLog = await readSalvageLog(member, { index: 0, term: 0 });
   const parts = { store, stores, log, wholeLog, otherMembers, knownRevision, clock, cluster };
   const evidence = await withNewHistory(member, parts, async (losses, view) => {
-    if (!approve({ kind: "loss", replacement, taken, losses, otherMembers })) return undefined;
+    const report = { replacement, taken, unproven, losses, otherMembers };
+    if (!approve({ kind: "loss", ...report })) return undefined;
     const begun = await beginRepair(member, { error: SALVAGE_REASON, timeMs: clock.wallMs() });
     const open = (directory: string) => storeFrom(view, { ...member, directory });
     await (await staged.build({ index: 1, open })).close();

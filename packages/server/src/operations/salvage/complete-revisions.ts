@@ -3,7 +3,7 @@
 // were compacted at different ones, so the base gets only records that it must have had.
 import type { Remnant } from "@kvorum/backends";
 import { StoreDigest } from "@kvorum/backends/digest";
-import { bytesToLatin1, compareBytes } from "@kvorum/base";
+import { bytesToLatin1, compareBytes, equalBytes } from "@kvorum/base";
 import { isTombstoneKey, KeyValueReader, revisionKeyMain, revisionKeySub } from "@kvorum/mvcc";
 import { StorageError } from "../../data-dir/storage-error.js";
 import type { Survey } from "./survey.js";
@@ -174,6 +174,7 @@ class Tally {
 /**
  * Merges the stores' revisions in order. Each record is yielded once, from the first store that has
  * it. A gap or a corrupt record is yielded right after the record that precedes it in its store.
+ * @throws StorageError "OTHER_HISTORY" if an unproven store has another record than the others
  */
 async function* merged(
   stores: readonly Survey[],
@@ -201,6 +202,14 @@ async function* merged(
       const [first] = live.sort((left, right) => compareBytes(left.head!.key, right.head!.key));
       if (first === undefined) return;
       due = live.filter(({ head }) => compareBytes(head!.key, first.head!.key) === 0);
+      const [unproven] = due.filter(({ store }) => store.isUnproven);
+      const other =
+        unproven && due.find((run) => !equalBytes(run.head!.value, unproven.head!.value));
+      if (unproven && other) {
+        const what = `its revision ${revisionKeyMain(first.head!.key)} differs from that in ${other.store.name}`;
+        const message = `${unproven.store.name} is of another history: ${what}. Leave it out`;
+        throw new StorageError("OTHER_HISTORY", message);
+      }
       yield { store: first.store, remnant: first.head! };
     }
   } finally {

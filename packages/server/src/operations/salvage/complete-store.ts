@@ -15,6 +15,8 @@ export interface CompletedStore
   readonly incomplete: readonly Bucket[];
   /** How many records came from each of the other stores, by the store's name. */
   readonly taken: ReadonlyMap<string, number>;
+  /** The names of the unproven stores among the base and those that gave records. */
+  readonly unproven: readonly string[];
 }
 
 export async function completeStore(
@@ -35,7 +37,9 @@ export async function completeStore(
     if (found === undefined) incomplete.push(bucket);
     else if (found.giver) count(found.giver, Math.max(1, found.records.size - own.size));
   }
-  return { base, buckets, incomplete, taken, ...revisions };
+  const used = [base, ...others.filter(({ name }) => taken.has(name))];
+  const unproven = used.filter(({ isUnproven }) => isUnproven).map(({ name }) => name);
+  return { base, buckets, incomplete, taken, unproven, ...revisions };
 }
 
 /**

@@ -10,7 +10,7 @@ import { type Placement, placeStore } from "../repair/placement.js";
 import { RepairError } from "../repair/repair-error.js";
 import { beginRepair, buildNewStore, switchStore } from "../repair/replace-store.js";
 import { ownWal } from "../repair/sources/local-sources.js";
-import type { RepairSource } from "../repair/sources/source.js";
+import type { NewStore, RepairSource } from "../repair/sources/source.js";
 import type { CompletedStore } from "./complete-store.js";
 import { storeFrom, viewOf } from "./content.js";
 import { SALVAGE_REASON, type Salvage } from "./salvage.js";
@@ -100,7 +100,16 @@ export async function repairFromWal(member: Member): Promise<string | undefined>
   return member.approve(report) ? repair(member, ownWal) : undefined;
 }
 
-async function repair(member: Member, source: RepairSource): Promise<string | undefined> {
+/** Switches to the store that an interrupted salvage or repair has built, if that is approved. */
+export async function finishRepair(member: Member, built: NewStore): Promise<string | undefined> {
+  const isApproved = member.approve({ kind: "interrupted", isRepair: true });
+  return isApproved ? repair(member, { fetch: async () => built }) : undefined;
+}
+
+async function repair(
+  member: Member,
+  source: Pick<RepairSource, "fetch">,
+): Promise<string | undefined> {
   await secureLog(member.fs, member.dataDir.walDirectory);
   const reason = (await readCorruptionNote(member))?.error ?? SALVAGE_REASON;
   const evidence = await beginRepair(member, { error: reason, timeMs: member.clock.wallMs() });

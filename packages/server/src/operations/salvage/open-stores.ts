@@ -7,34 +7,44 @@ import { engineOf } from "../../data-dir/data-dir.js";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
 import { readEngineFile } from "../../data-dir/engine-file.js";
 import { compareHistories } from "../../data-dir/history/compare-histories.js";
+import { summarizeWal } from "../../data-dir/judge/wal-summary.js";
 import { missingEngineFile } from "../../data-dir/missing-engine-file.js";
 import { openSnapshot } from "../../data-dir/snapshot/open-snapshot.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { loadStoredEngine } from "../../data-dir/stored-engine.js";
 import { filesOfStore } from "../../data-dir/unnamed-stores.js";
 import { isCorruption } from "../../state-machine/store/is-corruption.js";
+import { findBeginning } from "../repair/find-beginning.js";
+import { isSameHistory } from "../repair/placement.js";
+import { readUnproven, refuteStore, type Witnesses } from "../repair/refute-store.js";
+import type { SourceContext } from "../repair/sources/source.js";
+import { viewOf } from "./content.js";
 import type { Salvage, SalvageOptions } from "./salvage.js";
 import { recordsIn, type Survey, surveyStore } from "./survey.js";
 
 /** Takes what must be called when the salvage is over. */
 type OnHeld = (release: () => Promise<void>) => void;
 
-/** @throws StorageError if a source can't be used, or if nothing at all could give a store */
+/** @throws StorageError if a source can't be used */
 export async function openStores(
   options: SalvageOptions,
-  member: Pick<Salvage, "engine" | "dataDir" | "wal">,
+  member: SourceContext & Pick<Salvage, "wal">,
   onHeld: OnHeld,
-): Promise<Pick<Salvage, "own" | "stores">> {
-  const { fs, sources, isForced } = options;
+): Promise<Pick<Salvage, "own" | "ownDamage" | "stores" | "recorded">> {
+  const { fs, sources } = options;
   const { engine, dataDir, wal } = member;
   const directory = dataDir.engineDirectory;
+  let ownDamage: Error | undefined;
   const own = await surveyFiles(options, { engine, directory }, directory).catch((error) => {
     const isLost = error instanceof StorageError && error.code === "NOT_FOUND";
     if (!isLost && !isCorruption(error)) throw error;
-    if (sources.length === 0 && !wal?.isComplete) throw unreadableStore(error);
+    ownDamage = error;
     return undefined;
   });
-  if (own !== undefined) isOfHistory(own, { wal, own: undefined }, FOREIGN_STORE);
+  if (own !== undefined) isOfHistory(own, { wal, recorded: undefined }, FOREIGN_STORE);
+  const recorded = wal
+    ? (wal.savedHistory ?? own?.history)
+    : (own?.history ?? (await summarizeWal(member, { applied: 0 })).savedHistory);
   const stores = own === undefined ? [] : [own];
   const realPath = async (path: string) => ((await fs.stat(path)) && fs.realPath?.(path)) ?? path;
   const seen = new Set([await realPath(dataDir.path)]);
@@ -44,16 +54,36 @@ export async function openStores(
     if (seen.size === seen.add(await realPath(path)).size) continue;
     const isDirectory = (await fs.stat(path))?.isDirectory;
     const source = await (isDirectory ? openMember : surveySnapshot)(options, path, onHeld);
-    if (!isOfHistory(source, { wal, own }, "Leave it out") && !isForced) {
-      const what = `nothing proves that ${path} is of this member's history`;
-      const remedy = "If you are sure that it is from after the last restore, add --force";
-      throw new StorageError("INVALID", `${what}. ${remedy}`, { path });
-    }
-    stores.push(source);
+    stores.push(await admitSource(member, source, { wal, recorded }));
   }
-  return { own, stores };
+  return { own, ownDamage, stores, recorded };
 }
 
+/**
+ * Returns the source as it is to be used: as it is, as the history's first store, or as unproven.
+ * @throws StorageError "OTHER_HISTORY"
+ */
+async function admitSource(
+  context: SourceContext,
+  source: Survey,
+  witnesses: Witnesses,
+): Promise<Survey> {
+  const { name, position } = source;
+  const known = witnesses.wal?.history ?? witnesses.recorded;
+  const isProven = () => isOfHistory(source, witnesses, LEAVE_OUT);
+  if (isSameHistory(source.history, known) && isProven()) return source;
+  const buckets = new Map([...source.buckets].map(([bucket, { records }]) => [bucket, records]));
+  const store = await readUnproven(viewOf({ buckets, revisions: source.revisions }));
+  const { view } = (await findBeginning(context, store, known?.origin)) ?? {};
+  if (view !== undefined) return surveyStore(name, (bucket) => recordsIn(view.scan(bucket)));
+  // This throws for a source whose record shows another history.
+  isProven();
+  const refutation = await refuteStore(context, { ...store, position }, witnesses);
+  if (refutation !== undefined) throw ofOtherHistory(name, `${refutation}. ${LEAVE_OUT}`);
+  return { ...source, isUnproven: true };
+}
+
+const LEAVE_OUT = "Leave it out";
 const FOREIGN_STORE =
   "Put back the store and the WAL that belong together, or move one of them away";
 
@@ -152,22 +182,24 @@ async function surveySnapshot(
 
 /**
  * Whether a store is known to share the member's history. That is the WAL's history or, without a
- * WAL, that of the member's own store.
+ * WAL, the recorded one.
  * @throws StorageError "OTHER_HISTORY" if the histories are known to differ
  */
 function isOfHistory(
   { name, history, position }: Survey,
-  { wal, own }: Pick<Salvage, "wal" | "own">,
+  { wal, recorded }: Witnesses,
   remedy: string,
 ): boolean {
-  const known = wal?.history ?? own?.history;
+  const known = wal?.history ?? recorded;
   if (history === undefined || known === undefined) return false;
   const found = compareHistories({ name: "it", history }, { name: "the member", history: known });
-  if (found.kind === "other") {
-    const what = `${name} is of another history, as from before a restore or a salvage`;
-    throw new StorageError("OTHER_HISTORY", `${what}: ${found.difference}. ${remedy}`);
-  }
+  if (found.kind === "other") throw ofOtherHistory(name, `${found.difference}. ${remedy}`);
   // The snapshot of a stopped member may have entries that were never committed.
   const { index, term } = position!;
   return found.kind === "same" && (history.index >= index || wal?.termAt(index) === term);
+}
+
+function ofOtherHistory(name: string, why: string): StorageError {
+  const what = `${name} is of another history, as from before a restore or a salvage`;
+  return new StorageError("OTHER_HISTORY", `${what}: ${why}`);
 }

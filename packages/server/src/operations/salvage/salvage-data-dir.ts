@@ -4,17 +4,31 @@
 //   the store is intact                                  --> nothing changes
 //   some store can be completed, and the WAL reaches it  --> a repair: the history goes on
 //   otherwise                                            --> a loss: a new history begins
+//
+// Nothing shows that a store is complete if it has records of an unproven source. That is a loss.
 
 import { openDataDir } from "../../data-dir/data-dir.js";
 import { memberPath } from "../../data-dir/data-dir-paths.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { MemberWal } from "../repair/member-wal.js";
+import { isSoleVoter } from "../repair/placement.js";
+import { knownRevisions } from "../repair/refute-store.js";
+import { findMarkedStore } from "../repair/sources/local-sources.js";
 import { acceptLoss } from "./accept-loss.js";
+import { chooseBase } from "./choose-base.js";
 import { type CompletedStore, completeStore } from "./complete-store.js";
-import { clearSuspicion, isIntact, repairFromWal, repairWith, sourceOf } from "./keep-history.js";
+import {
+  clearSuspicion,
+  finishRepair,
+  isIntact,
+  repairFromWal,
+  repairWith,
+  sourceOf,
+} from "./keep-history.js";
 import { engineIn, openStores, unreadableStore } from "./open-stores.js";
 import type { Salvage, SalvageOptions } from "./salvage.js";
 import { isWalDamage } from "./salvage-log.js";
+import type { Survey } from "./survey.js";
 import { finishSwitch } from "./switch-history.js";
 
 /**
@@ -33,9 +47,10 @@ export async function salvageDataDir(options: SalvageOptions): Promise<string | 
   const dataDir = await openDataDir({ ...options, ...format, finishesSalvage: true });
   const releases = [() => dataDir.release()];
   try {
-    const context = { fs, engine, dataDir, warn };
+    const context = { fs, engine, dataDir, warn, clock };
     if ((await fs.stat(memberPath(dataDir, "salvaging"))) !== undefined) {
-      return approve({ kind: "interrupted" }) ? await finishSwitch(context) : undefined;
+      const isApproved = approve({ kind: "interrupted", isRepair: false });
+      return isApproved ? await finishSwitch(context) : undefined;
     }
     if (!dataDir.hasWal && options.walDir === undefined) throw noWal(dataDir.walDirectory);
     await dataDir.lockLog();
@@ -44,7 +59,7 @@ export async function salvageDataDir(options: SalvageOptions): Promise<string | 
       return undefined;
     });
     const stores = await openStores(options, { ...context, wal }, (each) => releases.push(each));
-    return await salvage({ ...context, ...stores, clock, approve, wal });
+    return await salvage({ ...context, ...stores, approve, wal });
   } finally {
     for (const release of releases.reverse()) await release();
   }
@@ -61,14 +76,17 @@ function noWal(path: string): StorageError {
 
 async function salvage(member: Salvage): Promise<string | undefined> {
   const { wal, own, stores, approve } = member;
-  const needed = Math.max(wal?.hardState.commit ?? 0, own?.position?.index ?? 0);
-  const whole = wal !== undefined && needed <= wal.lastIndex ? { ...member, wal } : undefined;
+  const whole = wal && !hasLostEntries(wal, member) ? { ...member, wal } : undefined;
+  // An interrupted salvage or repair may have moved the old store aside already.
+  const built = whole && own === undefined && (await findMarkedStore(whole));
+  if (whole && built) return finishRepair(whole, built);
   const completed: CompletedStore[] = [];
   for (const base of stores) {
-    const others = stores.filter((other) => other !== base);
+    // An unproven store gives only records that no proven one has.
+    const others = stores.filter((other) => other !== base).sort(provenFirst);
     const store = await completeStore(base, others);
     completed.push(store);
-    if (whole === undefined || store.incomplete.length > 0) continue;
+    if (whole === undefined || store.incomplete.length > 0 || store.unproven.length > 0) continue;
     if (base === own && store.taken.size === 0 && (await isIntact(whole, base))) {
       if (approve({ kind: "intact" })) await clearSuspicion(member);
       return undefined;
@@ -77,15 +95,22 @@ async function salvage(member: Salvage): Promise<string | undefined> {
     if (source !== undefined) return repairWith(whole, source, store);
   }
   if (whole?.wal.isComplete) return repairFromWal(whole);
-  const gapOf = ({ base }: CompletedStore): number =>
-    Math.max(0, (wal?.base.index ?? Number.MAX_SAFE_INTEGER) - (base.position?.index ?? 0));
-  const [best] = completed.sort(
-    (left, right) => gapOf(left) - gapOf(right) || left.incomplete.length - right.incomplete.length,
-  );
-  if (best === undefined) throw unreadableStore(new Error("its WAL has lost entries, too"));
+  const best = chooseBase(completed, wal);
+  if (best === undefined) throw unreadableStore(member.ownDamage!);
   const knownRevision = Math.max(
     ...completed.map(({ lastRevision }) => lastRevision),
-    ...[wal?.savedHistory, own?.history].flatMap((it) => it?.epochs ?? []).map((it) => it.revision),
+    ...knownRevisions(member.recorded).map(({ revision }) => revision),
   );
   return acceptLoss(member, best, knownRevision);
+}
+
+/** Other members may be ahead of this one's WAL, but no store is ahead of a sole voter's. */
+function hasLostEntries(wal: MemberWal, { own, stores }: Salvage): boolean {
+  const witnesses = stores.filter((each) => each === own || (isSoleVoter(wal) && !each.isUnproven));
+  const indexes = witnesses.map(({ position }) => position?.index ?? 0);
+  return Math.max(wal.hardState.commit, ...indexes) > wal.lastIndex;
+}
+
+function provenFirst(left: Survey, right: Survey): number {
+  return Number(left.isUnproven ?? false) - Number(right.isUnproven ?? false);
 }

@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
 import type { StoppedStoreLocation } from "../offline/stopped-store.js";
-import type { MemberWal } from "../repair/member-wal.js";
+import type { Witnesses } from "../repair/refute-store.js";
 import type { Losses } from "./begin-history.js";
 import type { Survey } from "./survey.js";
 
@@ -9,8 +9,6 @@ export interface SalvageOptions extends StoppedStoreLocation {
   readonly clock: Clock;
   /** Snapshot files, and data directories of stopped members. */
   readonly sources: readonly string[];
-  /** Accepts a source even if nothing proves that it shares the member's history. */
-  readonly isForced: boolean;
   /** Called once, before anything is changed. The salvage proceeds only if it returns true. */
   readonly approve: (report: SalvageReport) => boolean;
   /** Called as a store is read, with the bytes so far and the size of its files. */
@@ -20,11 +18,17 @@ export interface SalvageOptions extends StoppedStoreLocation {
 export type SalvageReport =
   | { readonly kind: "intact" }
   /** An earlier salvage was interrupted, and only its last steps remain. */
-  | { readonly kind: "interrupted" }
+  | { readonly kind: "interrupted"; readonly isRepair: boolean }
   /** Nothing is lost, and the member remains in its cluster. */
   | ({ readonly kind: "repair" } & Origins)
-  /** Data is lost. The member starts a new history, without its `otherMembers`. */
-  | ({ readonly kind: "loss"; readonly losses: Losses; readonly otherMembers: number } & Origins);
+  /** Data is or may be lost. The member starts a new history, without its `otherMembers`. */
+  | ({
+      readonly kind: "loss";
+      readonly losses: Losses;
+      readonly otherMembers: number;
+      /** The sources that are used although nothing proves their history. */
+      readonly unproven: readonly string[];
+    } & Origins);
 
 /** Where the new store's records come from. */
 export interface Origins {
@@ -35,11 +39,14 @@ export interface Origins {
 }
 
 /** A member whose data directory is locked, and what can be read of it and of the other sources. */
-export interface Salvage extends InstallContext, Pick<SalvageOptions, "clock" | "approve"> {
-  /** Undefined if it is corrupt or missing. */
-  readonly wal: MemberWal | undefined;
+export interface Salvage
+  extends InstallContext,
+    Witnesses,
+    Pick<SalvageOptions, "clock" | "approve"> {
   /** The member's own store; undefined if nothing of it can be read. */
   readonly own: Survey | undefined;
+  /** Why `own` is undefined. */
+  readonly ownDamage: Error | undefined;
   /** `own`, and then the sources. */
   readonly stores: readonly Survey[];
 }

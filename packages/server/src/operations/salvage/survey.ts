@@ -30,6 +30,8 @@ export interface Survey {
   readonly hasIndex: boolean;
   /** The revision of the last compaction that was begun; 0 if there was none. */
   readonly compactRevision: number;
+  /** Set for a source whose history, and so its position, is neither proven nor refuted. */
+  readonly isUnproven?: true;
   revisions(): ReturnType<Remains["read"]>;
 }
 

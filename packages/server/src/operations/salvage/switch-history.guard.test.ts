@@ -57,7 +57,6 @@ function salvage(fs: FileSystem) {
     ...place,
     clock: nodeClock,
     sources: [],
-    isForced: true,
     approve: () => true,
   });
 }

@@ -1,4 +1,4 @@
-import { decodeProposal, type etcdserverpb } from "@kvorum/api";
+import { type DecodedProposal, decodeProposal, type etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 
@@ -15,6 +15,15 @@ export function* writtenKeys(entries: readonly Entry[]): Generator<string, void>
     else if (deleteRange?.rangeEnd.length === 0) yield bytesToLatin1(deleteRange.key);
     else if (txn !== undefined) yield* keysOf(txn);
   }
+}
+
+/** A proposal's puts, from both branches of a transaction and from nested ones. */
+export function putsOf({ put, txn }: Partial<DecodedProposal>): etcdserverpb.PutRequest[] {
+  if (txn === undefined) return put === undefined ? [] : [put];
+  return [...txn.success, ...txn.failure].flatMap(({ request }) => {
+    if (request?.$case === "requestPut") return [request.value];
+    return request?.$case === "requestTxn" ? putsOf({ txn: request.value }) : [];
+  });
 }
 
 function* keysOf({ success }: etcdserverpb.TxnRequest): Generator<string, void> {

@@ -8,7 +8,7 @@ import { isCorruption } from "../../../state-machine/store/is-corruption.js";
 import { placeStore } from "../placement.js";
 import { RepairError } from "../repair-error.js";
 import { buildNewStore } from "../replace-store.js";
-import type { NewStore, RepairContext, RepairSource } from "./source.js";
+import type { NewStore, RepairContext, RepairSource, SourceContext } from "./source.js";
 
 /** An empty store, to which the whole log is applied. */
 export const ownWal: RepairSource = {
@@ -24,12 +24,14 @@ export const ownWal: RepairSource = {
   },
 };
 
+type Finding = SourceContext & Pick<RepairContext, "dataDir" | "wal" | "warn">;
+
 /**
  * Finds a complete store that an interrupted repair or a leader's snapshot has left behind. The
  * store must be intact and fit the WAL. Its history needs no proof, because it was accepted before
  * it was marked as complete.
  */
-export async function findMarkedStore(context: RepairContext): Promise<NewStore | undefined> {
+export async function findMarkedStore(context: Finding): Promise<NewStore | undefined> {
   const { fs, dataDir, warn } = context;
   for (const { name, index } of (await readReceivedMarks(context)).toReversed()) {
     const directory = join(dataDir.memberDirectory, name);
@@ -46,7 +48,7 @@ export async function findMarkedStore(context: RepairContext): Promise<NewStore 
 }
 
 async function examine(
-  { engine, warn, wal, signal }: RepairContext,
+  { engine, warn, wal, signal }: Finding,
   directory: string,
 ): Promise<Pick<NewStore, "head" | "placement">> {
   const backend = await engine.open({ directory, warn });

@@ -1,5 +1,5 @@
 // A snapshot file, of Kvorum or of etcd, as the source of a repair.
-import { batchBytes } from "@kvorum/backends";
+import { batchBytes, type View } from "@kvorum/backends";
 import { readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
 import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.js";
@@ -7,10 +7,12 @@ import { type Fill, fillStore, withCheckpoint } from "../../../data-dir/snapshot
 import { importBolt } from "../../../data-dir/snapshot/import-bolt.js";
 import { openSnapshot } from "../../../data-dir/snapshot/open-snapshot.js";
 import { readStoreHead } from "../../../replication/consensus/log/complete-snapshot.js";
-import { placeStore, provesHistory } from "../placement.js";
+import { type Beginning, findBeginning } from "../find-beginning.js";
+import { isSameHistory, otherHistory, placeStore, type StoreHead } from "../placement.js";
+import { knownRevisions, readUnproven, refuteStore } from "../refute-store.js";
 import { RepairError } from "../repair-error.js";
 import { buildNewStore } from "../replace-store.js";
-import type { Plan, PlanContext, RepairContext } from "./source.js";
+import type { NewStore, Plan, PlanContext, RepairContext, SourceContext } from "./source.js";
 
 export interface SnapshotSourceOptions {
   readonly path: string;
@@ -29,50 +31,88 @@ export interface SnapshotSourceOptions {
  */
 export function planFromSnapshot(
   options: SnapshotSourceOptions,
-  context: PlanContext,
+  context: PlanContext & SourceContext,
 ): Promise<Plan> {
-  const { path, skipHashCheck, isForced } = options;
+  const { path, skipHashCheck } = options;
   return withFile(context, path, async (file) => {
     await verifySnapshotFile(file, { skipHashCheck });
-    const head = await readStoreHead(await readBoltFile(file));
-    if (head.term === 0) {
-      const what = `${path} does not say of which term it is, as no snapshot of etcd before 3.5 does`;
-      throw new RepairError("UNSUITABLE", what);
-    }
-    const placement = placeStore(context.wal, head);
-    const isProven = provesHistory(context.wal, head.history);
-    const doubt =
-      head.history === undefined
-        ? "the snapshot records no history, as none of etcd or Kvorum 0.3.0 does"
-        : "the snapshot and the WAL have no term in common";
-    if (!isProven && !isForced) {
-      const remedy =
-        "If you are sure that it was taken of this cluster after its last restore, add --force";
-      throw new RepairError("UNSUITABLE", `${doubt}. ${remedy}`);
-    }
+    const { checked, beginning, ...store } = await examine(
+      options,
+      context,
+      await readBoltFile(file),
+    );
     const source = `the snapshot ${path}`;
     return {
-      index: head.index,
+      index: store.head.index,
       source,
-      checked: isProven ? "It is of the WAL's history." : `Its history is not proven: ${doubt}.`,
+      checked,
       unchecked: "Its records were not imported.",
       build: (building) =>
-        buildNewStore(building, { head, placement, source }, (directory) => {
+        buildNewStore(building, { ...store, source }, (directory) => {
           const { engine, warn } = building;
-          return fillStore(engine, { directory, warn, fill: fillFrom(building, path, directory) });
+          const fill = fillFrom(building, { path, directory, beginning });
+          return fillStore(engine, { directory, warn, fill });
         }),
     };
   });
 }
 
-function fillFrom(context: RepairContext, path: string, directory: string): Fill {
+interface Examined
+  extends Pick<NewStore, "head" | "placement" | "expected">,
+    Pick<Plan, "checked"> {
+  readonly beginning?: Beginning;
+}
+
+async function examine(
+  { path, isForced }: SnapshotSourceOptions,
+  context: PlanContext & SourceContext,
+  file: Pick<View, "scan">,
+): Promise<Examined> {
+  const { wal } = context;
+  const placed = (head: StoreHead) => ({ head, placement: placeStore(wal, head) });
+  const head = await readStoreHead(file);
+  if (isSameHistory(head.history, wal.history))
+    return { ...placed(head), checked: "It is of the WAL's history." };
+  const store = await readUnproven(file);
+  const beginning = await findBeginning(context, store, wal.history.origin);
+  if (beginning !== undefined) {
+    const checked = "It is the snapshot that the WAL's history began with.";
+    return { ...placed(await readStoreHead(beginning.view)), beginning, checked };
+  }
+  if (head.term === 0) {
+    const what = `${path} does not say of which term it is, as no snapshot of etcd before 3.5 does`;
+    throw new RepairError("UNSUITABLE", what);
+  }
+  const place = placed(head);
+  const recorded = wal.savedHistory;
+  const refutation = await refuteStore(context, { ...store, position: head }, { wal, recorded });
+  if (refutation !== undefined) throw otherHistory(refutation);
+  const doubt =
+    head.history === undefined
+      ? "the snapshot records no history, as none of etcd or Kvorum 0.3.0 does"
+      : "the snapshot and the WAL have no term in common";
+  if (!isForced) {
+    const remedy =
+      "If you are sure that it was taken of this cluster after its last restore, add --force";
+    throw new RepairError("UNSUITABLE", `${doubt}. ${remedy}`);
+  }
+  const checked = `Its history is not proven: ${doubt}.`;
+  return { ...place, expected: knownRevisions(recorded), checked };
+}
+
+function fillFrom(
+  context: RepairContext,
+  from: { readonly path: string; readonly directory: string; beginning: Beginning | undefined },
+): Fill {
   const { fs, dataDir, signal, onProgress } = context;
+  const { path, directory, beginning: { exclude = [], puts = [] } = {} } = from;
   const reserve = new DiskReserve(fs, dataDir.memberDirectory);
   return withCheckpoint({ fs, directory }, (importer, index) =>
     withFile(context, path, async (file) => {
       await importBolt({
         file,
         importer,
+        exclude,
         async onBatch(bucket, batch) {
           signal?.throwIfAborted();
           await reserve.admit(batchBytes(batch));
@@ -80,6 +120,11 @@ function fillFrom(context: RepairContext, path: string, directory: string): Fill
         },
         onProgress: ({ doneBytes, totalBytes }) => onProgress(doneBytes, totalBytes),
       });
+      for (const { bucket, key, value } of puts) {
+        const batch = { keys: [key], values: [value] };
+        index.add(bucket, batch);
+        await importer.add(bucket, batch);
+      }
     }),
   );
 }

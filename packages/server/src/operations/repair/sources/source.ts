@@ -1,4 +1,4 @@
-import type { Clock, LogIndex } from "@kvorum/base";
+import type { Clock, LogIndex, MainRevision } from "@kvorum/base";
 import type { MemberOptions } from "../../../boot/member-options.js";
 import type { InstallContext } from "../../../state-machine/store/install-snapshot.js";
 import type { MemberWal } from "../member-wal.js";
@@ -31,10 +31,23 @@ export interface NewStore {
   readonly source: string;
   /** The store's history could not be proven. It was accepted because its donor has a leader. */
   readonly isUnproven?: boolean;
+  /** For a store whose index is unproven: the revisions that it must pass as the WAL is applied. */
+  readonly expected?: readonly KnownRevision[];
 }
 
-/** What is needed to check a source. A check must not change anything. */
+/** The revision that the member's store had after the entry at `index`. */
+export interface KnownRevision {
+  readonly index: LogIndex;
+  readonly revision: MainRevision;
+}
+
+/** What is needed to check a source. A check must not change the member. */
 export type PlanContext = Pick<RepairContext, "fs" | "dataDir" | "wal" | "signal">;
+
+/** What is needed to examine a store's content, which may take a temporary copy. */
+export type SourceContext = Pick<RepairContext, "fs" | "dataDir" | "engine" | "clock"> & {
+  readonly signal?: AbortSignal | undefined;
+};
 
 /** A source that was checked against the WAL, and whose store is yet to be built. */
 export interface Plan {

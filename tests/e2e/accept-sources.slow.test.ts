@@ -1,0 +1,216 @@
+import { createHash } from "node:crypto";
+import { renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { loadEngine } from "@kvorum/backends";
+import { utf8 } from "@kvorum/base";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { Client } from "@kvorum/client";
+import { expect, test } from "vitest";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
+import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.js";
+import { watched } from "../../packages/server/src/operations/convert/testing/watched.js";
+import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.js";
+import { salvageDataDir } from "../../packages/server/src/operations/salvage/index.js";
+import { etcdOf } from "../support/etcd-adoption.js";
+import { findRestorer } from "../support/processes.js";
+import { SoleMember, valuesOf } from "../support/salvage.js";
+import { sampleOf } from "../support/sample.js";
+import { deleteStore, flipValue, storeOf } from "../support/store-damage.js";
+
+/** Which sources a repair and a salvage believe, and which store they take for the newest. */
+
+const { path: etcd, test: testWithEtcd } = etcdOf("3.7");
+const MARK = createHash("sha256").update("mark").digest();
+const BUMP = ["--bump-revision=1000", "--mark-compacted"];
+
+async function putMany({ kv }: Client, prefix: string, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await kv.put(`${prefix}/${i}`, "");
+}
+
+async function stateOf(client: Client) {
+  const { hash, header } = await client.maintenance.hashKv(0);
+  const members = (await client.cluster.memberList()).members.map(({ ID }) => ID);
+  return { hash, revision: header!.revision, members, values: await valuesOf(client) };
+}
+
+/** Writes so much that the indexes of the earlier cluster's snapshots lie within the WAL. */
+function fill(member: SoleMember) {
+  return member.with(async (client) => {
+    await client.kv.put("marked", MARK);
+    await putMany(client, "new", 20);
+    return stateOf(client);
+  });
+}
+
+const started = (member: SoleMember) => member.with(stateOf, { flags: { "auto-repair": false } });
+const walOf = (dataDir: string) => join(dataDir, "member", "wal");
+
+/** Loses the store, and has each tool rebuild it from founding.db. */
+async function expectRebuilt(member: SoleMember): Promise<void> {
+  const expected = await fill(member);
+  const founding = member.path("founding.db");
+  deleteStore(member.dataDir);
+  const repaired = await member.repair("--snapshot", founding);
+  expect(repaired.out, repaired.err).toContain("the WAL's history began with");
+  expect(await started(member)).toEqual(expected);
+  deleteStore(member.dataDir);
+  const { out, err } = await member.accept("--from", founding);
+  expect(out + err).toContain("Nothing is given up");
+  expect(await started(member)).toEqual(expected);
+}
+
+async function expectRefused(member: SoleMember, name: string, reason: RegExp): Promise<void> {
+  const path = member.path(name);
+  expect((await member.repair("--snapshot", path, "--force")).err).toMatch(reason);
+  expect((await member.accept("--from", path, "--force")).err).toMatch(reason);
+}
+
+test.each(sampleOf([[[]], [["--bump-revision=0"]], [BUMP]]))(
+  "the snapshot of a restore with %j and the WAL make the whole store",
+  async (flags: string[]) => {
+    const work = async (client: Client) => {
+      await putMany(client, "old", 3);
+      await client.kv.put("old/0", "", { lease: (await client.lease.grant(1_000)).ID });
+      await client.auth.userAdd("ann", "her password");
+    };
+    await expectRebuilt(await new SoleMember("lmdb").restore(work, { flags }));
+  },
+);
+
+testWithEtcd("so do a snapshot of etcd and the WAL that etcdutl has begun", async () => {
+  const options = { etcd, etcdutl: findRestorer(etcd), flags: sampleOf([[], BUMP]).at(-1)! };
+  const member = new SoleMember("lmdb");
+  await expectRebuilt(await member.restore((client) => putMany(client, "old", 9), options));
+});
+
+testWithEtcd("etcd's other snapshots are refused, although their indexes fit the WAL", async () => {
+  const member = new SoleMember("lmdb");
+  const work = async (client: Client) => {
+    await putMany(client, "old", 3);
+    await member.saveSnapshot(client, "earlier.db");
+    await putMany(client, "old", 3);
+  };
+  const later = async (client: Client) => {
+    await putMany(client, "new", 1);
+    await client.kv.put("new/0", "another value");
+    await member.saveSnapshot(client, "later.db");
+  };
+  await fill(await member.restore(work, { etcd, later }));
+  deleteStore(member.dataDir);
+  await expectRefused(member, "earlier.db", /at revision 4, and the member's history began at 7/);
+  await expectRefused(
+    member,
+    "later.db",
+    /no entry up to its index \d+ has written its revision 9/,
+  );
+});
+
+testWithEtcd("a snapshot that nothing proves or refutes is never the whole truth", async () => {
+  const member = new SoleMember("lmdb");
+  // etcd records no origin, so the snapshot that it was restored from can't be recognized.
+  const options = { etcd, etcdutl: findRestorer(etcd), flags: BUMP };
+  await member.restore((client) => putMany(client, "old", 9), options);
+  await member.withEtcd(etcd, async (client) => {
+    await putMany(client, "etcd", 20);
+    await member.saveSnapshot(client, "own.db");
+  });
+  const expected = await fill(member);
+  member.copyTo("seed");
+  const from = ["--from", member.path("founding.db")];
+
+  flipValue(member.dataDir, MARK);
+  expect((await member.accept(...from, "--force")).out).not.toContain("rebuilt from");
+  const { marked: _, ...intact } = expected.values;
+  expect(await member.values()).toEqual(intact);
+
+  member.resetTo("seed");
+  deleteStore(member.dataDir);
+  const refused = await member.repair("--snapshot", member.path("founding.db"), "--force");
+  expect(refused.err).toMatch(/another history.*the member was at revision 1030/);
+  expect((await member.accept(...from)).err).toContain("the history of a source is not proven");
+  expect((await member.accept(...from, "--force")).out).toMatch(/Nothing proves.*A new history/s);
+  expect((await started(member)).revision).toBeGreaterThan(expected.revision);
+
+  member.resetTo("seed");
+  deleteStore(member.dataDir);
+  expect((await member.repair("--snapshot", member.path("own.db"), "--force")).err).not.toMatch(
+    /not repaired/,
+  );
+  expect(await started(member)).toEqual(expected);
+});
+
+test("an older source doesn't replace newer data that the WAL has lost", async () => {
+  const member = await new SoleMember("lmdb").restore((client) => putMany(client, "old", 3));
+  await member.with((client) => member.saveSnapshot(client, "older.db"));
+  const older = member.copyTo("older");
+  const { marked: _, ...intact } = (await fill(member)).values;
+  await member.with((client) => member.saveSnapshot(client, "newer.db"));
+  rmSync(walOf(member.dataDir), { recursive: true });
+  renameSync(walOf(older), walOf(member.dataDir));
+  member.copyTo("seed");
+  const from = ["--force", "--from", member.path("older.db")];
+
+  flipValue(member.dataDir, MARK);
+  expect((await member.accept(...from)).out).not.toContain("rebuilt from");
+  expect(await member.values()).toEqual(intact);
+
+  member.resetTo("seed");
+  deleteStore(member.dataDir);
+  const { out } = await member.accept(...from, "--from", member.path("newer.db"));
+  expect(out).toContain(`rebuilt from ${member.path("newer.db")}`);
+  expect(await member.values()).toMatchObject(intact);
+});
+
+test("nor a store that has lost its index, if no WAL follows the source", async () => {
+  const member = await new SoleMember("lmdb").restore();
+  await member.with((client) => member.saveSnapshot(client, "older.db"));
+  const { values } = await fill(member);
+  const backend = await (await loadEngine("lmdb")).open({ directory: storeOf(member.dataDir) });
+  const keys = ["consistent_index", "term"].map((key) => utf8(key));
+  await backend.commit(keys.map((key) => ({ bucket: "meta", key, value: undefined })));
+  await backend.close();
+  // The WAL begins after the source, as when it is purged.
+  const paths = dataDirPaths(member.dataDir);
+  const wal = await MemberWal.read({ fs: nodeFileSystem, dataDir: paths });
+  const { base: start, lastIndex } = wal;
+  const snapshot = { ...start, index: lastIndex, term: wal.termAt(lastIndex)! };
+  await rewriteWal({ fs: nodeFileSystem, directory: paths.walDirectory, start, snapshot });
+  expect((await member.accept("--force", "--from", member.path("older.db"))).code).toBe(0);
+  expect(await member.values()).toEqual(values);
+});
+
+test("a salvage that loses nothing says so again after a kill at any rename", async () => {
+  const member = await new SoleMember("lmdb").restore();
+  const expected = await fill(member);
+  await member.with((client) => member.saveSnapshot(client, "own.db"));
+  flipValue(member.dataDir, MARK);
+  member.copyTo("seed");
+  const reports = new Set<string>();
+  for (let renames = 0; ; renames++) {
+    member.resetTo("seed");
+    let left = renames;
+    const fs = watched(nodeFileSystem, (operation) => {
+      if (operation === "rename") left--;
+      if (left < 0) throw new Error("killed");
+    });
+    const [first] = await Promise.allSettled([
+      salvageDataDir({
+        fs,
+        dataDir: member.dataDir,
+        clock: nodeClock,
+        loadEngine,
+        sources: [member.path("own.db")],
+        approve: () => true,
+      }),
+    ]);
+    if (first.status === "fulfilled") break;
+    // Without the source, only a store that the first run has finished can be whole.
+    const { out, err } = await member.accept("--dry-run");
+    expect(err).toBe("");
+    reports.add(out.split(/[.,]/)[0]!);
+    if (out.includes("Records of unknown keys are lost")) continue;
+    expect((await member.accept()).code).toBe(0);
+    expect(await started(member)).toEqual(expected);
+  }
+  expect(reports).toContain("An earlier run has built the new store");
+});
