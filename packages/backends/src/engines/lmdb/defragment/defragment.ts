@@ -1,6 +1,5 @@
-import { type FileHandle, open, rename } from "node:fs/promises";
 import { cleanUpAfter, Pacer } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { type FileHandle, nodeClock, open, rename } from "@kvorum/base/node";
 import type { BackendError, DefragmentProgress } from "../../../port/port.js";
 import { toBackendError } from "../../../shared/errors/backend-errors.js";
 import { checkFreeSpace } from "../../../shared/os/check-free-space.js";

@@ -14,7 +14,8 @@ export function findLostEntries(
   if (type !== MessageType.Heartbeat || term < node.term || commit <= node.lastIndex) return;
   const error = new Error(
     "This member has lost log entries that it had acknowledged: its data directory was emptied " +
-      "or replaced by an old copy. Remove the member and add it again: run " +
+      "or replaced by an old copy. With --join, empty the directory and start the member again. " +
+      "Otherwise remove the member and add it again: run " +
       `"kvorumctl member remove ${hexId(node.id)}" and "kvorumctl member add" against another ` +
       "member, then start this one on an empty data directory with the settings that " +
       '"member add" prints. ' +
