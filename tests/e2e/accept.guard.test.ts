@@ -73,7 +73,7 @@ describe.each(ENGINES)("with %s", (engine) => {
     expect(await member.accept()).toMatchObject({ code: 0, err: "" });
     await member.with(async (client) => {
       expect(await valuesOf(client)).toEqual(ALL);
-      expect((await client.kv.put("next", "")).header!.revision).toBe(1_000_000_006);
+      expect((await client.kv.put("next", "")).header!.revision).toBeGreaterThan(1_000_000_005);
       await expect(client.kv.get("a", { revision: 5 })).rejects.toThrow("compacted");
     });
   });

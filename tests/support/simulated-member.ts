@@ -131,7 +131,11 @@ export class SimulatedMember {
   /** Makes the data directory from a snapshot file. The member is named after its peer URL. */
   async restore(
     snapshot: Uint8Array,
-    { url, initialCluster }: Readonly<Record<"url" | "initialCluster", string>>,
+    {
+      url,
+      initialCluster,
+      jumps = false,
+    }: { url: string; initialCluster: string; jumps?: boolean },
   ): Promise<void> {
     const file = "/snapshot.db";
     await this.#fs.writeFile(file, snapshot);
@@ -147,6 +151,7 @@ export class SimulatedMember {
       skipHashCheck: false,
       bumpRevision: 0,
       markCompacted: false,
+      jumps,
       lock: async () => ({ release: async () => {} }),
     });
   }

@@ -4,7 +4,6 @@ export type { AppliedState, ApplyRules, Manifest } from "./format/headers.js";
 export { readKeyFile } from "./format/key.js";
 export type { BaseId } from "./format/names.js";
 export {
-  highestRevision,
   type Listing,
   listArchive,
   readCatalog,

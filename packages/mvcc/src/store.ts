@@ -1,6 +1,6 @@
 import {
   apiError,
-  type etcdserverpb,
+  etcdserverpb,
   type RawDeleteRangeResponse,
   type RawKeyValue,
   type RawPutResponse,
@@ -329,6 +329,27 @@ export class Store implements WatchSource {
   }
 
   /**
+   * Moves to a later revision, and compacts up to it. Like `etcdutl --bump-revision` it writes a
+   * record without a key there, since tools take a snapshot's revision from its last record.
+   */
+  jumpTo(revision: MainRevision): Compaction {
+    this.prepareJump();
+    this.#state.currentRevision = revision - 1;
+    this.put(KEYLESS_PUT, false);
+    return this.compact(revision);
+  }
+
+  /**
+   * Ends the commit of the earlier revisions, since a generation of the write buffer has a slot for
+   * each revision from its first to its last. If commits record a position, call it before that
+   * position moves to the jump.
+   */
+  prepareJump(): void {
+    const { records } = this.#state;
+    if (records.unsettled().at(-1)?.firstMain !== undefined) records.sealNow();
+  }
+
+  /**
    * Raises the current revision by `bump`, and compacts up to it. No record has the new revision: a
    * start takes it from the scheduled compaction, as etcd does.
    */
@@ -489,3 +510,4 @@ export class Store implements WatchSource {
 }
 
 const found = emptyRevision();
+const KEYLESS_PUT = etcdserverpb.PutRequest.fromPartial({});

@@ -157,13 +157,13 @@ export class FormerCluster {
   }
 }
 
-function restore({ node, url }: Machine, snapshot: Buffer): Promise<void> {
+export function restore({ node, url }: Machine, snapshot: Buffer, { jumps = false } = {}) {
   const urls = Array.from({ length: SIZE }, (_, i) => `http://127.0.0.1:${i + 1}`);
   const initialCluster = urls.map((each) => `${each}=${each}`).join(",");
-  return node.restore(snapshot, { url, initialCluster });
+  return node.restore(snapshot, { url, initialCluster, jumps });
 }
 
-async function snapshotOf({ member }: Machine): Promise<Buffer> {
+export async function snapshotOf({ member }: Machine): Promise<Buffer> {
   const chunks: Buffer[] = [];
   const snapshot = await member!.maintenance.openSnapshot();
   for await (const chunk of snapshot.chunks) chunks.push(Buffer.from(chunk));

@@ -79,7 +79,24 @@ export interface InternalRaftRequest {
   clusterVersionSet: ClusterVersionSetRequest | undefined;
   clusterMemberAttrSet: ClusterMemberAttrSetRequest | undefined;
   downgradeInfoSet: DowngradeInfoSetRequest | undefined;
-  downgradeVersionTest: DowngradeVersionTestRequest | undefined;
+  downgradeVersionTest:
+    | DowngradeVersionTestRequest
+    | undefined;
+  /** Kvorum's own. No etcd member ever gets it. */
+  revisionJump: RevisionJump | undefined;
+}
+
+/** Raises the revision at the beginning of a history, and compacts up to it. */
+export interface RevisionJump {
+  /** The new revision. */
+  revision: number;
+  /** If the store has already reached that revision, its own is raised by this much instead. */
+  bump: number;
+  /**
+   * The snapshot's revision, or 0 if this is no restore. A store that has jumped beyond it ignores
+   * the entry.
+   */
+  restoredRevision: number;
 }
 
 export interface EmptyResponse {
@@ -227,6 +244,7 @@ function createBaseInternalRaftRequest(): InternalRaftRequest {
     clusterMemberAttrSet: undefined,
     downgradeInfoSet: undefined,
     downgradeVersionTest: undefined,
+    revisionJump: undefined,
   };
 }
 
@@ -330,6 +348,9 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     }
     if (message.downgradeVersionTest !== undefined) {
       DowngradeVersionTestRequest.encode(message.downgradeVersionTest, writer.uint32(79202).fork()).join();
+    }
+    if (message.revisionJump !== undefined) {
+      RevisionJump.encode(message.revisionJump, writer.uint32(160002).fork()).join();
     }
     return writer;
   },
@@ -603,6 +624,14 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
             message.downgradeVersionTest = DowngradeVersionTestRequest.decode(reader, reader.uint32());
             continue;
           }
+          case 20000: {
+            if (tag !== 160002) {
+              break;
+            }
+
+            message.revisionJump = RevisionJump.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -713,6 +742,93 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
     message.downgradeVersionTest = (object.downgradeVersionTest !== undefined && object.downgradeVersionTest !== null)
       ? DowngradeVersionTestRequest.fromPartial(object.downgradeVersionTest)
       : undefined;
+    message.revisionJump = (object.revisionJump !== undefined && object.revisionJump !== null)
+      ? RevisionJump.fromPartial(object.revisionJump)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseRevisionJump(): RevisionJump {
+  return { revision: 0, bump: 0, restoredRevision: 0 };
+}
+
+export const RevisionJump: MessageFns<RevisionJump> = {
+  encode(message: RevisionJump, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== 0) {
+      writeNumber(writer.uint32(8), "uint64", message.revision);
+    }
+    if (message.bump !== 0) {
+      writeNumber(writer.uint32(16), "uint64", message.bump);
+    }
+    if (message.restoredRevision !== 0) {
+      if (BigInt.asUintN(64, BigInt(message.restoredRevision)) !== BigInt(message.restoredRevision)) {
+        throw new globalThis.Error(
+          "value provided for field BigInt(message.restoredRevision) of type uint64 too large",
+        );
+      }
+      writeNumber(writer.uint32(24), "uint64", message.restoredRevision);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RevisionJump {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRevisionJump();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.revision = readNumber(reader, "uint64");
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bump = readNumber(reader, "uint64");
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.restoredRevision = readNumber(reader, "uint64");
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<RevisionJump>): RevisionJump {
+    return RevisionJump.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RevisionJump>): RevisionJump {
+    const message = createBaseRevisionJump();
+    message.revision = object.revision ?? 0;
+    message.bump = object.bump ?? 0;
+    message.restoredRevision = object.restoredRevision ?? 0;
     return message;
   },
 };

@@ -1,4 +1,4 @@
-import type { LogIndex, MainRevision } from "@kvorum/base";
+import type { LogIndex } from "@kvorum/base";
 import type { Archive } from "../archive.js";
 import { asBackupError, BackupError, isAccessProblem, objectError } from "../backup-error.js";
 import type { Mark, SegmentHeader } from "../format/headers.js";
@@ -105,19 +105,6 @@ export function listArchive(archive: Archive, timeline?: string): Promise<Listin
   const isFinal = ({ summaries, unfinished }: Listing) =>
     unfinished.length === 0 && summaries.every(({ problem }) => problem === undefined);
   return despiteRetention(archive, read, { isFinal });
-}
-
-/**
- * The highest revision that any timeline has reached. If a window's end can't be read, as with
- * another key, the name of its last base tells the revision.
- */
-export async function highestRevision(archive: Archive): Promise<MainRevision> {
-  let highest = 0;
-  for (const window of (await readCatalog(archive)).windows) {
-    const end = await readEnd(archive, window).catch((error) => void asBackupError(error));
-    highest = Math.max(highest, end?.mark.revision ?? window.bases.at(-1)?.revision ?? 0);
-  }
-  return highest;
 }
 
 function isDenied({ problem }: WindowSummary): boolean {

@@ -3,12 +3,7 @@ import { ENGINE_NAMES, loadEngine, lockDirectory, OPTIONAL_ENGINE_NAMES } from "
 import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import {
-  REVISION_BUMP,
-  type RestoreOptions,
-  type RestoreReport,
-  restoreSnapshot,
-} from "@kvorum/server/storage";
+import { type RestoreOptions, type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
 import { type FlagValues, flag } from "../cli/flags.js";
 import type { Io } from "../cli/io.js";
@@ -40,7 +35,7 @@ export const restoreFlags = {
   "initial-memory-map-size": flag.uint("Accepted and ignored: no engine needs it"),
   "bump-revision": flag.uint(
     "How much to increase the latest revision after restore; 0 keeps the revisions and their " +
-      `history (default: ${REVISION_BUMP}, with --mark-compacted)`,
+      "history (default: the first leader takes a new revision from its clock, and compacts)",
   ),
   "mark-compacted": flag.bool(
     "Mark the latest revision after restore as the point of scheduled compaction (required if " +
@@ -53,14 +48,16 @@ export const restoreFlags = {
   ),
 } as const;
 
-type Given = FlagValues<typeof restoreFlags> & { readonly isBumpImplicit: boolean };
+type Given = FlagValues<typeof restoreFlags> & { readonly jumps: boolean };
 
-/** Without either flag, a restore bumps and compacts, so that no watch resumes in its history. */
-export function withDefaultBump<F extends typeof restoreFlags>(call: Invocation<F>) {
-  const isBumpImplicit = !call.isSet("bump-revision") && !call.isSet("mark-compacted");
-  const bump = isBumpImplicit ? { "bump-revision": REVISION_BUMP, "mark-compacted": true } : {};
-  return { ...call.flags, ...bump, isBumpImplicit };
+/** Without either flag the revision jumps, so that no client resumes in the restored history. */
+export function withDefaultJump<F extends typeof restoreFlags>(call: Invocation<F>) {
+  return { ...call.flags, jumps: !call.isSet("bump-revision") && !call.isSet("mark-compacted") };
 }
+
+const JUMP_NOTICE =
+  "the cluster will take a new revision from the clock when it starts, and compact the earlier " +
+  "ones, so that watchers list again; --bump-revision 0 keeps the revisions";
 
 export const snapshotRestore = utlVerb({
   name: "restore",
@@ -69,7 +66,7 @@ export const snapshotRestore = utlVerb({
   flags: restoreFlags,
   async run({ io }, call) {
     const { args } = call;
-    const given = withDefaultBump(call);
+    const given = withDefaultJump(call);
     const [file] = args;
     if (file === undefined || args.length !== 1) {
       throw badArguments("snapshot restore requires exactly one argument");
@@ -78,8 +75,7 @@ export const snapshotRestore = utlVerb({
       throw badArguments("--mark-compacted required if --revision-bump > 0");
     }
     try {
-      const { latestRevision } = await restoreMember(io, file, given);
-      if (given.isBumpImplicit) consoleLine(io, bumpText(latestRevision));
+      await restoreMember(io, file, given);
       await warnOfAlarms(io, file);
     } catch (cause) {
       if (isAbsent(cause, file))
@@ -88,16 +84,6 @@ export const snapshotRestore = utlVerb({
     }
   },
 });
-
-function bumpText(revision: number): string {
-  return (
-    `bumped the revision from ${revision} to ${revision + REVISION_BUMP} and marked it as ` +
-    "compacted, so that watchers list again; --bump-revision 0 keeps the revisions. If the " +
-    "cluster was already restored or forced after this snapshot was saved, it needs a larger " +
-    `bump: restore with --bump-revision ${2 * REVISION_BUMP} --mark-compacted, and add ` +
-    `${REVISION_BUMP} for each further time`
-  );
-}
 
 /** Whether the snapshot itself is not there. */
 function isAbsent(error: unknown, file: string): boolean {
@@ -119,7 +105,7 @@ export async function restoreOptionsOf(file: string, given: Given): Promise<Rest
     skipHashCheck: given["skip-hash-check"],
     bumpRevision: given["bump-revision"],
     markCompacted: given["mark-compacted"],
-    isBumpImplicit: given.isBumpImplicit,
+    jumps: given.jumps,
     lock: lockDirectory,
   };
 }
@@ -162,5 +148,6 @@ export async function restoreMember(io: Io, file: string, given: Given): Promise
     });
   }
   consoleLine(io, "restored snapshot", places);
+  if (given.jumps) consoleLine(io, JUMP_NOTICE);
   return report;
 }

@@ -14,7 +14,6 @@ import { Wal } from "../data-dir/wal/wal.js";
 import type { LogWrites } from "../replication/consensus/log/log-writes.js";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
 import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
-import { revisionBumpOf } from "../state-machine/apply/revision-bump.js";
 import { forceNewCluster } from "./force-new-cluster.js";
 
 const { InternalRaftRequest } = raftinternalpb;
@@ -53,15 +52,19 @@ async function logWith(hardState: HardState, entries: Entry[]): Promise<OpenedRa
 }
 
 async function force(log: OpenedRaftLog, consistentIndex: number): Promise<OpenedRaftLog> {
-  const forced = await forceNewCluster(log, { consistentIndex, logger: recordingLogger() });
+  const forced = await forceNewCluster(log, {
+    consistentIndex,
+    wallMs: 0,
+    logger: recordingLogger(),
+  });
   await forced.wal.close();
   return forced;
 }
 
 function shown(entries: readonly Entry[]): string[] {
   return entries.map((entry) => {
-    if (entry.type === EntryType.Normal && revisionBumpOf(decodeProposal(entry.data)) > 0)
-      return `${entry.index}@${entry.term} bump`;
+    if (entry.type === EntryType.Normal && decodeProposal(entry.data).other?.revisionJump)
+      return `${entry.index}@${entry.term} jump`;
     if (entry.type === EntryType.Normal)
       return `${entry.index} ${InternalRaftRequest.decode(Buffer.from(entry.data)).put?.key ?? ""}`;
     const change = decodeConfChange(entry.type, entry.data);
@@ -81,10 +84,10 @@ const FOUNDED = [
 ];
 
 describe("the log of a cluster of two", () => {
-  test("ends with the bump and the removal of the other, committed, after the tail", async () => {
+  test("ends with the jump and the removal of the other, committed, after the tail", async () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const forced = await force(log, 0);
-    const expected = [...shown(FOUNDED), "6@4 bump", "7@4 RemoveNode 1"];
+    const expected = [...shown(FOUNDED), "6@4 jump", "7@4 RemoveNode 1"];
     expect(shown(forced.entries)).toEqual(expected);
     expect(forced.hardState).toEqual({ term: 4, vote: SELF, commit: 7 });
     const found = await openWal(fs);
@@ -103,20 +106,21 @@ describe("the log of a cluster of two", () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const warned: unknown[] = [];
     const logger = recordingLogger((level, _, fields) => level === "warn" && warned.push(fields));
-    await (await forceNewCluster(log, { consistentIndex: 0, logger })).wal.close();
+    await (await forceNewCluster(log, { consistentIndex: 0, wallMs: 0, logger })).wal.close();
     expect(warned).toMatchObject([
       { "entry-index": 5, "number-of-kept-entries": 1 },
       { "removed-member-ids": ["1"] },
     ]);
   });
 
-  test("gets no second bump if a torn write has left the first", async () => {
+  test("jumps again if a torn write has left a jump, which is outdated by now", async () => {
     const first = await force(await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED), 0);
     fs = await newFileSystem();
     const torn = await logWith({ term: 3, vote: 1n, commit: 4 }, first.entries.slice(0, -1));
     expect(shown((await force(torn, 0)).entries).slice(5)).toEqual([
-      "6@4 bump",
-      "7@5 RemoveNode 1",
+      "6@4 jump",
+      "7@5 jump",
+      "8@5 RemoveNode 1",
     ]);
   });
 
@@ -134,7 +138,7 @@ test.each([
 ])("a member that %s knows as removed is refused, and its log kept", async (_, last, isRemoved) => {
   const entries = [...FOUNDED.slice(0, 2), ...last];
   const log = await logWith({ term: 2, vote: 0n, commit: 3 }, entries);
-  const options = { consistentIndex: 0, isRemoved, logger: recordingLogger() };
+  const options = { consistentIndex: 0, isRemoved, wallMs: 0, logger: recordingLogger() };
   await expect(forceNewCluster(log, options)).rejects.toThrow(/member 2, which was removed/);
   await log.wal.close();
   const found = await openWal(fs);
@@ -152,7 +156,7 @@ test("one that has not got as far as its own addition adds itself before the oth
   ];
   const forced = await force(await logWith({ term: 1, vote: 0n, commit: 5 }, entries), 0);
   expect(shown(forced.entries).slice(5)).toEqual([
-    "6@2 bump",
+    "6@2 jump",
     '7@2 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
     "8@2 RemoveNode 1",
     "9@2 RemoveNode 3",
@@ -167,7 +171,7 @@ describe("a tail with a membership change", () => {
     ...[7, 8, 9].map((index) => normal(index, "later".repeat(200))),
   ];
   const state = { term: 2, vote: SELF, commit: 4 };
-  const expected = ["5 tail", "6 ", ...shown(entries.slice(6)), "10@3 bump", "11@3 RemoveNode 1"];
+  const expected = ["5 tail", "6 ", ...shown(entries.slice(6)), "10@3 jump", "11@3 RemoveNode 1"];
 
   test("keeps its data, in a new term from the emptied change on", async () => {
     const forced = await force(await logWith(state, entries), 0);
@@ -183,6 +187,7 @@ describe("a tail with a membership change", () => {
   });
 
   test("loses none of it to a power loss meanwhile", async () => {
+    const kept = expected.slice(0, -1);
     for (let turns = 0; turns < 100; turns++) {
       fs = await newFileSystem(turns);
       const log = await logWith(state, entries);
@@ -191,7 +196,8 @@ describe("a tail with a membership change", () => {
       fs = fs.crash("tear");
       await forcing;
       const again = await force({ ...log, ...(await openWal(fs)) }, 0);
-      expect(shown(again.entries).slice(4), `${turns}`).toEqual(expected);
+      expect(shown(again.entries).slice(4, 10), `${turns}`).toEqual(kept);
+      expect(shown(again.entries).at(-1), `${turns}`).toMatch(/RemoveNode 1$/);
     }
   });
 });
@@ -211,5 +217,5 @@ test("after a snapshot its configuration counts, with the changes since", async 
   await log.wal.append(hardState, entries, { sync: true });
   const compacted = { index: 10, term: 3 };
   const forced = await force({ ...log, confState, compacted, entries, hardState }, 10);
-  expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@5 bump", "13@5 RemoveNode 7"]);
+  expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@5 jump", "13@5 RemoveNode 7"]);
 });

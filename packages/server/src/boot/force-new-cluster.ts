@@ -1,12 +1,5 @@
-import {
-  assert,
-  equalBytes,
-  type FileSystem,
-  hexId,
-  type LogIndex,
-  type MemberId,
-  utf8,
-} from "@kvorum/base";
+import { raftinternalpb } from "@kvorum/api";
+import { assert, type FileSystem, hexId, type LogIndex, type MemberId, utf8 } from "@kvorum/base";
 import {
   type ConfChange,
   ConfChangeType,
@@ -20,15 +13,16 @@ import type { DataDirPaths } from "../data-dir/data-dir-paths.js";
 import { memberPath } from "../data-dir/data-dir-paths.js";
 import { HistoryBuilder } from "../data-dir/history/history.js";
 import type { Position } from "../data-dir/position.js";
-import { REVISION_BUMP } from "../data-dir/snapshot/restore-options.js";
+import { jumpAt } from "../data-dir/revision-jump.js";
 import { StorageError } from "../data-dir/storage-error.js";
 import { FOUNDING_TERM } from "../data-dir/wal/records.js";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
 import { promotionOf } from "../replication/membership/promotion.js";
 import { memberToJson } from "../shared/cluster/cluster-member.js";
 import type { Logger } from "../shared/observe/logger.js";
-import { encodeRevisionBump } from "../state-machine/apply/revision-bump.js";
 import { keepTail } from "./keep-tail.js";
+
+const { InternalRaftRequest } = raftinternalpb;
 
 /** Peer URL of a member that adds itself to its own log. Source: etcd CreateConfigChangeEnts. */
 const OWN_PEER_URL = "http://localhost:2380";
@@ -40,6 +34,8 @@ interface ForceOptions {
   readonly isRemoved?: boolean;
   /** What `findForceNote` has found. */
   readonly flagNote?: string | undefined;
+  /** The time, which gives the new revision. */
+  readonly wallMs: number;
   readonly logger: Logger;
 }
 
@@ -49,11 +45,11 @@ interface ForceOptions {
  * `keepTail` has it. With the other members gone, nobody else can decide this; if they are still
  * running, the cluster is split in two. Unlike etcd's, the changes begin a new term, so that no
  * index and term name an entry of both halves. The removed members may have served later revisions,
- * so the revision is raised and compacted, as in a restore.
+ * so the revision jumps, as in a restore.
  *
  * ```
  *  before  | committed ... commit | put | add 4 | put |
- *  after   | committed ... commit | put | empty | put | bump | remove 2 | remove 3 |
+ *  after   | committed ... commit | put | empty | put | jump | remove 2 | remove 3 |
  *                                       ^ the new term                  commit moves to the end
  * ```
  * @throws StorageError "INVALID" for a member that was removed, for a forgotten flag, and when
@@ -83,12 +79,12 @@ export async function forceNewCluster(
   }
   const added = [...tail];
   if (dropped.length > 0) {
-    const text = "--force-new-cluster removes all other members, bumps the revision and compacts";
-    logger.warn(text, { "removed-member-ids": dropped, "revision-bump": REVISION_BUMP });
-    const data = encodeRevisionBump(REVISION_BUMP);
-    // The tail has the bump already if a crash has torn this write before.
-    if (!tail.some((entry) => equalBytes(entry.data, data)))
-      added.push({ type: EntryType.Normal, term: newTerm, index: commit + tail.length + 1, data });
+    const text = "--force-new-cluster removes all other members, raises the revision and compacts";
+    logger.warn(text, { "removed-member-ids": dropped });
+    // A torn write may have left a jump in the tail, but the others may have written on since then.
+    const request = InternalRaftRequest.fromPartial({ revisionJump: jumpAt(options.wallMs) });
+    const data = InternalRaftRequest.encode(request).finish();
+    added.push({ type: EntryType.Normal, term: newTerm, index: commit + tail.length + 1, data });
   }
   added.push(...changesToSelf(log, members, { index: commit + added.length, term: newTerm }));
   const term = Math.max(log.hardState.term, added.at(-1)?.term ?? 0);

@@ -294,13 +294,14 @@ export function openMemberDataDir(
 }
 
 async function forceOn(
-  { fs, logger }: DiskOptions,
+  { fs, clock, logger }: DiskOptions,
   { dataDir, backend, log }: Pick<OpenedDisk, "dataDir" | "backend" | "log">,
 ): Promise<OpenedRaftLog> {
   return forceNewCluster(log, {
     flagNote: await findForceNote(fs, dataDir),
     consistentIndex: positionOf(backend).index,
     isRemoved: backend.get("members_removed", utf8(hexId(log.memberId))) !== undefined,
+    wallMs: clock.wallMs(),
     logger,
   });
 }

@@ -1,10 +1,11 @@
 // Step 6 of the start (ARCHITECTURE.md): opens the store on the disk that steps 1 to 5 have opened.
 import { HeaderEncoder, type joinpb } from "@kvorum/api";
-import type { LogIndex, MemberId } from "@kvorum/base";
+import type { LogIndex, MainRevision, MemberId } from "@kvorum/base";
 import type { AppliedHistory } from "../data-dir/history/applied-history.js";
 import { encodeHistory } from "../data-dir/history/history.js";
 import { readJoinNote } from "../data-dir/join-note.js";
 import { type Position, writePosition } from "../data-dir/position.js";
+import { readJumpMark } from "../data-dir/revision-jump.js";
 import { checkBeforeServing } from "../replication/consistency/check-before-serving.js";
 import { Cluster } from "../shared/cluster/cluster.js";
 import {
@@ -39,6 +40,8 @@ export interface MemberParts {
   readonly publishedInLog: ReadonlySet<MemberId>;
   /** The last entry that --force-new-cluster has written into the Raft log; 0 if it has none. */
   readonly forcedIndex: LogIndex;
+  /** The snapshot's revision, if the member was restored to jump and has not served; otherwise 0. */
+  readonly restoredRevision: MainRevision;
   /** What was left of a join at the start; undefined if nothing. */
   readonly joinNote: joinpb.JoinNote | undefined;
 }
@@ -97,7 +100,8 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     void opened.store.startCheckEnded().then(() => removeUncheckedMark(options, disk.dataDir));
     const forcedIndex = log.entries.findLast(isForcedChange)?.index ?? 0;
     const joinNote = await readJoinNote({ fs: options.fs, dataDir: disk.dataDir });
-    const state = { position, history, publishedInLog, forcedIndex, joinNote };
+    const restoredRevision = await readJumpMark({ fs: options.fs, dataDir: disk.dataDir });
+    const state = { position, history, publishedInLog, forcedIndex, restoredRevision, joinNote };
     return { options, disk, opened, opening, corruption, cluster, header, ...state };
   } catch (error) {
     await closeMember({ options, disk, opened, corruption });

@@ -26,6 +26,8 @@ export const MEMBER_FILES = {
   forced: "forced",
   /** The member has begun to join or found a cluster with --join, and has not served yet. */
   joining: "joining",
+  /** The member was restored, and has not served yet; see revision-jump.ts. */
+  jumping: "jumping",
   /** The directory is changing hands between etcd and Kvorum. */
   switching: "switching",
   /** A salvage is replacing the WAL and the store with those of a new history. */
@@ -57,6 +59,7 @@ export const FILES_OF_HISTORY: readonly string[] = [
   MEMBER_FILES.lastScrub,
   MEMBER_FILES.unchecked,
   MEMBER_FILES.joining,
+  MEMBER_FILES.jumping,
 ];
 
 /** What `member/snap/` may hold beside the .snap files. */

@@ -23,7 +23,7 @@ export const snapshotRestore = offlineVerb({
     "skip-hash-check": flag.bool("Ignore snapshot integrity hash value"),
     "initial-memory-map-size": flag.uint("Accepted and ignored: no engine needs it"),
     "bump-revision": flag.uint(
-      "How much to increase the latest revision after restore (default: 1000000000)",
+      "How much to increase the latest revision after restore (default: by the clock)",
     ),
     "mark-compacted": flag.bool("Mark the latest revision after restore as compacted"),
     backend: flag.string("Storage engine to restore into", "lmdb"),

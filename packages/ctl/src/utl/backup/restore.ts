@@ -1,14 +1,7 @@
 import { join } from "node:path";
-import {
-  type Archive,
-  highestRevision,
-  parseBackupUrl,
-  type RestorePoint,
-  restore,
-  timeText,
-} from "@kvorum/backup";
+import { type Archive, parseBackupUrl, type RestorePoint, restore, timeText } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
-import { checkRestoreOptions, REVISION_BUMP } from "@kvorum/server/storage";
+import { checkRestoreOptions } from "@kvorum/server/storage";
 import { badArguments } from "../../cli/ctl-error.js";
 import { type FlagValues, flag } from "../../cli/flags.js";
 import type { Io } from "../../cli/io.js";
@@ -21,7 +14,7 @@ import {
   restoreFlags,
   restoreMember,
   restoreOptionsOf,
-  withDefaultBump,
+  withDefaultJump,
 } from "../snapshot-restore.js";
 import { writeSnapshot } from "../snapshot-save.js";
 import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
@@ -40,14 +33,12 @@ const flags = {
   ...restoreFlags,
 } as const;
 
-type Given = FlagValues<typeof flags> & { readonly isBumpImplicit: boolean };
+type Given = FlagValues<typeof flags> & { readonly jumps: boolean };
 
 interface Outcome {
   readonly timeline: string;
   readonly revision: number;
-  /** The revision of the file `output`, if it was bumped beyond another timeline. */
-  readonly outputRevision: number | undefined;
-  /** The revision of the member in `dataDir`, if it was bumped. */
+  /** The revision of the member in `dataDir`, if --bump-revision has raised it. */
   readonly bumpedRevision: number | undefined;
   /** Null if the backup doesn't know when the cluster had this state. */
   readonly time: string | null;
@@ -64,7 +55,7 @@ export const backupRestore = utlVerb({
   async run(context, call) {
     const { io } = context;
     const format = formatOf(context, { simple: asText, json: JSON.stringify });
-    const given = withDefaultBump(call);
+    const given = withDefaultJump(call);
     const point = pointOf(given);
     const outcome = await withArchive(io, call, async (archive) => {
       await checkFlags(given, call.flags);
@@ -127,10 +118,8 @@ async function restoreTo(
     space.endProgress();
     const { revision } = replica;
     const file = output ?? join(space.directory, "snapshot.db");
-    let lead = 0;
     try {
-      if (given.isBumpImplicit) lead = leadOver(await highestRevision(wanted.archive), revision);
-      const snapshot = await replica.snapshot(lead);
+      const snapshot = await replica.snapshot();
       await writeSnapshot(io, snapshot, file).finally(() => snapshot.chunks.return());
     } finally {
       await replica.close();
@@ -140,30 +129,15 @@ async function restoreTo(
     const bump = given["bump-revision"];
     const bumpedRevision = member && bump > 0 ? member.latestRevision + bump : undefined;
     const time = timeMs === undefined ? null : timeText(timeMs);
-    const outputRevision = output !== undefined && lead > 0 ? revision + lead : undefined;
-    const revisions = { revision, outputRevision, bumpedRevision };
-    return { timeline, ...revisions, time, replayedEntries, output, dataDir };
+    return { timeline, revision, bumpedRevision, time, replayedEntries, output, dataDir };
   });
 }
 
-/**
- * What the snapshot's revision must gain, so that the default bump of its restore goes at least half
- * a bump beyond `highest`. It is a number of whole bumps, usually none. So members that are restored
- * one after the other get the same revision, even if the archive grows meanwhile.
- */
-function leadOver(highest: number, revision: number): number {
-  return Math.round(Math.max(0, highest - revision) / REVISION_BUMP) * REVISION_BUMP;
-}
-
 function asText(outcome: Outcome): string {
-  const { timeline, revision, outputRevision, bumpedRevision, time, output, dataDir } = outcome;
+  const { timeline, revision, bumpedRevision, time, output, dataDir } = outcome;
   const when = time === null ? "whose time is unknown" : `as of ${time}`;
   const where = [output, dataDir].filter((path) => path !== undefined).join(" and ");
   const restored = `Restored revision ${revision}, ${when}, from timeline ${timeline} to ${where}`;
-  const bumped = (path: string | undefined, to: number | undefined) =>
-    to === undefined
-      ? ""
-      : `\nBumped the revision of ${path} from ${revision} to ${to} and marked it as compacted; ` +
-        "--bump-revision 0 keeps the revisions";
-  return restored + bumped(output, outputRevision) + bumped(dataDir, bumpedRevision);
+  if (bumpedRevision === undefined) return restored;
+  return `${restored}\nBumped the revision of ${dataDir} from ${revision} to ${bumpedRevision} and marked it as compacted`;
 }

@@ -124,6 +124,8 @@ class Run {
       this.#write(store);
       if (this.#prng.below(25) === 0) this.#compact(store);
       if (this.#prng.below(200) === 0) store.bumpRevision(1e9).done.catch(() => {});
+      if (this.#prng.below(200) === 0)
+        store.jumpTo(store.currentRevision + 3e12).done.catch(() => {});
       if (this.#prng.below(3) === 0) await this.#clock.run(this.#prng.below(12));
       if (this.#prng.below(40) === 0) await this.#settled(scanChecked({ buffered }));
       if (this.#prng.below(60) === 0) {

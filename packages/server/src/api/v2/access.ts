@@ -12,6 +12,8 @@ export interface V2Access {
   readonly txnOpsMax: number;
   /** --max-request-bytes */
   readonly requestBytesMax: number;
+  /** The revision to which the cluster has last jumped, as in a restore; 0 if it never has. */
+  readonly lastJump: number;
   /** Whether the audit log records each transaction with its client. */
   readonly isAudited: boolean;
   /** All of these reject with an ApiError. */

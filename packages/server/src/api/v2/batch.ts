@@ -50,8 +50,10 @@ export class Batch {
     return { tree, index: index + this.events.length, nowMs };
   }
 
-  get txn(): etcdserverpb.TxnRequest {
-    return txnOf({ before: this.#start.index, after: this.basis.index }, this.#operations);
+  /** @param lastJump as in `V2Access` */
+  txn(lastJump: number): etcdserverpb.TxnRequest {
+    const index = { before: this.#start.index, after: this.basis.index, lastJump };
+    return txnOf(index, this.#operations);
   }
 
   /** Whether an event writes `path`, a directory that contains it, or a node inside it. */

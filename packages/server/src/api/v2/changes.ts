@@ -204,6 +204,7 @@ export class Changes {
    */
   async #commit(fill: (batch: Batch) => Write): Promise<readonly V2Event[]> {
     const { replica, clock } = this.#options;
+    const { lastJump } = this.#options.access;
     // From the second attempt on the replica is at least as new as the requests.
     for (let attempt = 1; ;) {
       if (this.#isStopped) throw apiError("stopped");
@@ -218,7 +219,7 @@ export class Changes {
       }
       const sentMs = clock.nowMs();
       const response = await access
-        .txn(this.#fairness.added(batch.txn, attempt), waiter)
+        .txn(this.#fairness.added(batch.txn(lastJump), attempt), waiter)
         .catch((error: unknown) => {
           if (!waiter?.cancelled || !wasDropped(error)) throw error;
         });
@@ -232,7 +233,7 @@ export class Changes {
         return events;
       }
       const found = responses[0]?.response;
-      const current = indexOf(found?.$case === "responseRange" ? found.value.kvs : []);
+      const current = indexOf(found?.$case === "responseRange" ? found.value.kvs : [], lastJump);
       if (current === basis.index) {
         throw new V2Error(300, `the key ${INDEX} of the v3 store holds no index`);
       }

@@ -15,6 +15,9 @@ import { type Effects, Tree, type V2Node } from "./tree.js";
  *  /v2/events/007    the newest change whose index ends with these digits
  *  /v2/waiting       put by a member that waits for its turn (fairness.ts)
  * ```
+ *
+ * A jump of the revision, as in a restore, raises the index too: until the next change, it is the
+ * revision of that jump.
  */
 export const PREFIX = "/v2/";
 export const INDEX = "/v2/index";
@@ -35,11 +38,11 @@ interface NodeRecord {
  * @param index the index of the last change, before and after these
  */
 export function txnOf(
-  index: { readonly before: number; readonly after: number },
+  index: Readonly<Record<"before" | "after" | "lastJump", number>>,
   operations: readonly etcdserverpb.RequestOp[],
 ): etcdserverpb.TxnRequest {
   return {
-    compare: [isAt(index.before)],
+    compare: [isAt(index)],
     success: [putOf(INDEX, String(index.after)), ...operations],
     failure: [rangeOf({ key: utf8(INDEX) })],
   };
@@ -50,22 +53,29 @@ export function eventKeyOf(index: number): string {
   return EVENTS + String(index % v2Limits.historyEvents).padStart(3, "0");
 }
 
-/** The index that a range over `INDEX` has found; 0: none. */
-export function indexOf(kvs: readonly mvccpb.KeyValue[]): number {
-  const index = Number(utf8Text(kvs[0]?.value ?? new Uint8Array(0)));
+/** The index by the result of a range over `INDEX`. @param lastJump as in `V2Access` */
+export function indexOf([kv]: readonly mvccpb.KeyValue[], lastJump: number): number {
+  if (kv === undefined || kv.modRevision < lastJump) return lastJump;
+  const index = Number(utf8Text(kv.value));
   return Number.isSafeInteger(index) ? index : 0;
 }
 
 /** Builds the v2 tree and index from records, which must be added in key order. */
 export class Content {
   readonly tree = new Tree();
-  index = 0;
+  index: number;
+  readonly #lastJump: number;
   readonly #values = new Map<string, string>();
+
+  constructor(lastJump = 0) {
+    this.index = lastJump;
+    this.#lastJump = lastJump;
+  }
 
   /** Records that somebody else has put there, and that mean nothing here, are left out. */
   add(kv: mvccpb.KeyValue): void {
     const key = utf8Text(kv.key);
-    if (key === INDEX) this.index = indexOf([kv]);
+    if (key === INDEX) this.index = indexOf([kv], this.#lastJump);
     else if (key.startsWith(`${KEYS}/`))
       this.#values.set(key.slice(KEYS.length), utf8Text(kv.value));
     else if (key.startsWith(`${NODES}/`)) this.#addNode(key.slice(NODES.length), kv.value);
@@ -132,15 +142,15 @@ function removalOf({ path, children }: V2Node): etcdserverpb.RequestOp[] {
   });
 }
 
-/** At index 0 nothing was changed yet, and the key is not there. */
-function isAt(index: number): etcdserverpb.Compare {
+/** Before the first change since the last jump, the key is older than that, or not there. */
+function isAt({ before, lastJump }: Parameters<typeof txnOf>[0]): etcdserverpb.Compare {
   const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
   const common = { key: utf8(INDEX), rangeEnd: NO_BYTES, result: Result.EQUAL };
-  if (index === 0) {
-    const targetUnion = { $case: "version", value: 0 } as const;
-    return { ...common, target: Target.VERSION, targetUnion };
+  if (before === lastJump) {
+    const targetUnion = { $case: "modRevision", value: lastJump + 1 } as const;
+    return { ...common, result: Result.LESS, target: Target.MOD, targetUnion };
   }
-  const targetUnion = { $case: "value", value: utf8(String(index)) } as const;
+  const targetUnion = { $case: "value", value: utf8(String(before)) } as const;
   return { ...common, target: Target.VALUE, targetUnion };
 }
 

@@ -92,7 +92,7 @@ export class Replica {
    */
   async confirm(index: number): Promise<boolean> {
     const { kvs } = await this.#options.access.range({ key: utf8(INDEX) });
-    const current = indexOf(kvs);
+    const current = indexOf(kvs, this.#options.access.lastJump);
     await this.catchUp(index, current);
     if (this.#isStopped && this.#content.index !== current) throw apiError("stopped");
     return current === index;
@@ -137,7 +137,7 @@ export class Replica {
 
   /** @returns the revision that was read. @throws ApiError */
   async #load(): Promise<number> {
-    const content = new Content();
+    const content = new Content(this.#options.access.lastJump);
     const rangeEnd = prefixEnd(utf8(PREFIX));
     // The events come before all other records.
     let key: Uint8Array = prefixEnd(utf8(EVENTS));

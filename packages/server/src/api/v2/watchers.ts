@@ -53,7 +53,8 @@ export class Watchers {
   watch(request: WatchRequest, index: number, take: (event: V2Event) => void): () => void {
     const { path, stream, since } = request;
     if (since > 0) {
-      const start = this.#history[0]?.node.modifiedIndex ?? 0;
+      // There is no history at all right after a jump.
+      const start = this.#history[0]?.node.modifiedIndex ?? index + 1;
       if (since < start) {
         const reason = `the requested history has been cleared [${start}/${since}]`;
         throw new V2Error(401, reason, index);

@@ -14,11 +14,8 @@ import { LOST_AND_FOUND } from "../unnamed-stores.js";
 import { isNoLogData } from "../wal/open-log.js";
 import type { SnapshotProgress } from "./save-snapshot.js";
 
-/**
- * How far a new history raises the revision, so that no client has seen a revision of it.
- * Source: etcd's advice for a restore.
- */
-export const REVISION_BUMP = 1_000_000_000;
+/** It is hashed into the id of a cluster that jumps. Kvorum 0.5.0 took 1,000,000,000 for its bump. */
+const JUMP_CLUSTER_SALT = 1_000_000_001n;
 
 /** The flags of `etcdutl snapshot restore`, and the engine to restore into. */
 export interface RestoreOptions {
@@ -42,10 +39,10 @@ export interface RestoreOptions {
   /** Marks the raised revision as compacted. Not without `bumpRevision`. */
   readonly markCompacted: boolean;
   /**
-   * The user gave neither flag, so etcdutl would have kept the revisions. The cluster then gets
-   * another id than etcdutl's, which keeps out an etcd member that was restored without the bump.
+   * The cluster's first leader takes a new revision from its clock; not with `bumpRevision`. The
+   * cluster gets an id of its own, which keeps out members that etcdutl or Kvorum 0.5.0 restored.
    */
-  readonly isBumpImplicit?: boolean;
+  readonly jumps?: boolean;
   readonly onProgress?: SnapshotProgress;
   /** As `openDataDir`'s: a simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
@@ -115,7 +112,7 @@ async function planCluster(options: RestoreOptions): Promise<NewCluster> {
   members.sort((left, right) => (left.id < right.id ? -1 : 1));
   const self = members.find((member) => member.name === options.name)!;
   const ids = members.map((member) => member.id);
-  if (options.isBumpImplicit) ids.push(BigInt(REVISION_BUMP));
+  if (options.jumps) ids.push(JUMP_CLUSTER_SALT);
   return { members, self: self.id, id: clusterId(ids) };
 }
 

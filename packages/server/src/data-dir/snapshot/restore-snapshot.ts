@@ -20,6 +20,7 @@ import { type DataDir, openDataDir } from "../data-dir.js";
 import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.js";
 import { storedEngineOf } from "../engine-file.js";
 import { writePosition } from "../position.js";
+import { writeJumpMark } from "../revision-jump.js";
 import { SnapStore } from "../snap-files/snap-store.js";
 import { StorageError } from "../storage-error.js";
 import { hasWal } from "../wal/read-wal.js";
@@ -96,6 +97,8 @@ async function restoreVerified(
     let report: ImportReport;
     try {
       report = await restoreContent(options, { source, cluster, directory: held.engineDirectory });
+      const restoredRevision = Math.max(1, report.latestRevision);
+      if (options.jumps) await writeJumpMark({ fs, dataDir: held }, restoredRevision);
       made.push(await claimLog(fs, held));
       await writeLog(options, held, cluster);
     } finally {
@@ -154,11 +157,11 @@ async function restoreContent(
       onBatch: (bucket, batch) => index.offer(bucket, batch),
       ...(options.onProgress === undefined ? {} : { onProgress: options.onProgress }),
     });
-    // A compaction may be beyond the last record, as right after --force-new-cluster.
+    // A compaction may be beyond the last record, as after 0.5.0's --force-new-cluster.
     const latestRevision = Math.max(report.latestRevision, await compactRevisionOf(into.source));
     report = { ...report, latestRevision };
-    const puts = foundingPuts(options, into.cluster, latestRevision);
-    for (const { bucket, key, value } of puts) {
+    const raisedTo = options.markCompacted ? latestRevision + options.bumpRevision : undefined;
+    for (const { bucket, key, value } of foundingPuts(into.cluster, raisedTo)) {
       const batch = { keys: [key], values: [value] };
       index.offer(bucket, batch);
       await importer.add(bucket, batch);
@@ -177,7 +180,7 @@ async function compactRevisionOf(file: File): Promise<number> {
 }
 
 /** An empty record at the new revision, and a compaction that is to run up to it. */
-export function bumpPuts(revision: number): Put[] {
+function bumpPuts(revision: number): Put[] {
   requireCountable(revision);
   const key = encodeRevisionKey(revision, 0);
   return [
@@ -187,12 +190,8 @@ export function bumpPuts(revision: number): Put[] {
 }
 
 /** What the new cluster's first entries would have written, and the revision's raise. */
-export function foundingPuts(
-  options: Pick<RestoreOptions, "markCompacted" | "bumpRevision">,
-  cluster: NewCluster,
-  latestRevision: number,
-): Put[] {
-  const ops = options.markCompacted ? bumpPuts(latestRevision + options.bumpRevision) : [];
+export function foundingPuts(cluster: NewCluster, raisedTo: number | undefined): Put[] {
+  const ops = raisedTo === undefined ? [] : bumpPuts(raisedTo);
   for (const member of cluster.members) {
     const key = utf8(hexId(member.id));
     ops.push({ bucket: "members", key, value: utf8(memberToJson(member)) });

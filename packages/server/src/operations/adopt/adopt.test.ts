@@ -13,7 +13,6 @@ import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
 import { makeEntries, SYNC } from "../../data-dir/wal/test-support.js";
 import { Wal } from "../../data-dir/wal/wal.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { encodeRevisionBump } from "../../state-machine/apply/revision-bump.js";
 import { fileEngine } from "../convert/testing/file-engine.js";
 import type { AdoptOptions } from "./adopt-data-dir.js";
 import { finishReturn } from "./convert-to-etcd.js";
@@ -331,10 +330,13 @@ describe("the way back", () => {
     expect(await fs.list(PATHS.snapDirectory)).toEqual([snapName({ index: 15, term: TERM }), "db"]);
   });
 
-  test("is refused until the store has the bump of --force-new-cluster", async () => {
-    const bump = { type: EntryType.Normal, data: encodeRevisionBump(1_000) };
-    await expect(goBack(await adopted({ entries: { 16: bump } }))).rejects.toThrow("revision bump");
-    await goBack(await adopted({ entries: { 15: bump } }));
+  test.each([
+    ["a revision jump", { revisionJump: { revision: 0, bump: 1_000, restoredRevision: 0 } }],
+    ["the bump of 0.5.0", { compaction: { revision: -1_000, physical: false } }],
+  ])("is refused until the store has %s", async (_, request) => {
+    const jump = requestEntry(request);
+    await expect(goBack(await adopted({ entries: { 16: jump } }))).rejects.toThrow("revision jump");
+    await goBack(await adopted({ entries: { 15: jump } }));
   });
 
   test("changes nothing in a dry run, above the quota, or with too little disk", async () => {

@@ -15,6 +15,7 @@ import {
 import { cleanUpAfter, messageOf } from "@kvorum/base";
 import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.js";
 import { hasEtcdDatabase, refuseCopiedBack } from "../../data-dir/foreign-data.js";
+import { refusePendingJump } from "../../data-dir/revision-jump.js";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { findLeftovers } from "../../data-dir/unnamed-stores.js";
@@ -105,8 +106,9 @@ async function convert(
   const view = await backend.view();
   const state = await readStoreState(view).finally(() => view.close());
   const summary = await summarizeLog({ fs, dataDir }, { applied: source.position.index });
-  if (eventsOf(summary, "revisionBump").some(({ index }) => index > source.position.index)) {
-    const why = "the store lacks the revision bump of --force-new-cluster, which etcd can't apply";
+  await refusePendingJump({ fs, dataDir }, backend.get.bind(backend));
+  if (eventsOf(summary, "revisionJump").some(({ index }) => index > source.position.index)) {
+    const why = "the store lacks the revision jump of its WAL, which etcd can't apply";
     throw new StorageError("INVALID", `${why}. Start the member until it serves, and stop it`);
   }
   const facts = {

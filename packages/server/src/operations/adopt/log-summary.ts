@@ -26,7 +26,7 @@ type EventContent =
   | { readonly kind: "clusterVersion"; readonly version: string }
   /** The target is empty when a downgrade ends. */
   | { readonly kind: "downgrade"; readonly target: string }
-  | { readonly kind: "revisionBump" }
+  | { readonly kind: "revisionJump" }
   | { readonly kind: "unreadable"; readonly reason: string };
 
 /**
@@ -61,7 +61,8 @@ function eventOf({ type, data }: Entry): EventContent | undefined {
   }
   try {
     const proposal = decodeProposal(data);
-    if (revisionBumpOf(proposal) > 0) return { kind: "revisionBump" };
+    if (proposal.other?.revisionJump || revisionBumpOf(proposal) > 0)
+      return { kind: "revisionJump" };
     const { clusterVersionSet, downgradeInfoSet } = proposal.other ?? {};
     if (clusterVersionSet) return { kind: "clusterVersion", version: clusterVersionSet.ver };
     if (downgradeInfoSet === undefined) return undefined;

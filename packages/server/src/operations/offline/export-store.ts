@@ -3,6 +3,7 @@ import { withoutRemedy } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
 import { acceptCommand } from "../../data-dir/accept-command.js";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
+import { refusePendingJump } from "../../data-dir/revision-jump.js";
 import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.js";
 import { StorageError } from "../../data-dir/storage-error.js";
 import { isCorruption } from "../../state-machine/store/is-corruption.js";
@@ -18,12 +19,14 @@ export type ExportReport = Omit<ReplayedStore, "backend">;
 /**
  * Creates a snapshot file from a stopped member's store and WAL.
  * @throws StorageError "NOT_FOUND" when neither has data, "CORRUPT" if the store is damaged; as
- *   `withReplayedStore` and `take`
+ *   `refusePendingJump`, `withReplayedStore` and `take`
  */
 export function exportStore(options: ExportOptions): Promise<ExportReport> {
   const { dataDir: path } = options;
   return withReplayedStore(options, async ({ backend, ...report }) => {
     if (report.index === 0) throw new StorageError("NOT_FOUND", `${path} holds no data`, { path });
+    const location = { fs: options.fs, dataDir: dataDirPaths(path) };
+    await refusePendingJump(location, backend.get.bind(backend));
     const snapshot = await saveSnapshot(verifiedView(await backend.view()));
     try {
       await options.take(snapshot);

@@ -20,7 +20,6 @@ import {
 } from "../../data-dir/position.js";
 import type { SnapMembership } from "../../data-dir/snap-files/membership-json.js";
 import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.js";
-import { bumpPuts } from "../../data-dir/snapshot/restore-snapshot.js";
 import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
@@ -262,18 +261,10 @@ export class OfflineStore implements Replica {
     return digest;
   }
 
-  /**
-   * The current state as an etcd snapshot file, which must be read or ended before `close`.
-   * @param bump raises the file's revision, as a restore does. Only `close` may follow.
-   */
-  async snapshot(bump = 0): Promise<BoltStream> {
+  /** The current state as an etcd snapshot file, which must be read or ended before `close`. */
+  async snapshot(): Promise<BoltStream> {
     const { buffered } = this.#opened;
     await this.#compactionsDone();
-    if (bump > 0) {
-      await buffered.flush();
-      for (const put of bumpPuts(this.revision + bump))
-        buffered.put(put.bucket, put.key, put.value);
-    }
     return saveSnapshot(verifiedView(await buffered.view()));
   }
 

@@ -12,7 +12,8 @@ import { encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
 import { removeTemporary } from "../../boot/remove-leftovers.js";
 import { SNAP_FILES } from "../../data-dir/data-dir-paths.js";
 import { writePosition } from "../../data-dir/position.js";
-import { type NewCluster, REVISION_BUMP } from "../../data-dir/snapshot/restore-options.js";
+import { jumpAt, lastJumpPut, targetOf } from "../../data-dir/revision-jump.js";
+import type { NewCluster } from "../../data-dir/snapshot/restore-options.js";
 import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.js";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
 import { replayLimits } from "../offline/limits.js";
@@ -75,8 +76,8 @@ export async function withNewHistory<Result>(
     for await (const { data, index } of log.entries()) await copy.apply(data, index);
     // Each lost entry may have made a revision.
     const replayed = copy.revision + (log.gap ? log.gap.last - log.gap.first + 1 : 0);
-    const latest = Math.max(replayed, evidence.knownRevision);
-    const content = await foundingContent(await copy.committed(), { cluster, latest });
+    const revision = targetOf(jumpAt(clock.wallMs()), Math.max(replayed, evidence.knownRevision));
+    const content = await foundingContent(await copy.committed(), { cluster, revision });
     const losses: Losses = {
       ...lostRevisions,
       buckets: incomplete.flatMap((bucket) => {
@@ -86,7 +87,7 @@ export async function withNewHistory<Result>(
       leases: { ids, ttlSeconds: LEASE_TTL_SECONDS },
       log,
       authentication: closeAuthentication(content.buckets),
-      revision: latest + REVISION_BUMP,
+      revision,
     };
     return await use(losses, viewOf(content));
   } finally {
@@ -122,7 +123,7 @@ async function* revisionsUpTo(store: Content, lastMain: number): AsyncIterable<R
 /** The content of the new history's store. */
 async function foundingContent(
   backend: Backend,
-  { cluster, latest }: { readonly cluster: NewCluster; readonly latest: number },
+  { cluster, revision }: { readonly cluster: NewCluster; readonly revision: number },
 ): Promise<Content> {
   const copy = await surveyStore("the copy", (name) => readAll(backend, name));
   const buckets = new Map([...copy.buckets].map(([name, { records }]) => [name, records]));
@@ -130,7 +131,7 @@ async function foundingContent(
   // is raised again if it still applies.
   for (const name of ["members", "members_removed", "alarm"] as const) buckets.get(name)!.clear();
   buckets.get("meta")!.delete("confState");
-  const puts = foundingPuts({ markCompacted: true, bumpRevision: REVISION_BUMP }, cluster, latest);
+  const puts = [...foundingPuts(cluster, revision), lastJumpPut(revision)];
   for (const { bucket, key, value } of puts) buckets.get(bucket)?.set(bytesToLatin1(key), value);
   async function* revisions(): AsyncIterable<Remnant> {
     yield* readAll(backend, "key");

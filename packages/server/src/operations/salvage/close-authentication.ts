@@ -6,7 +6,7 @@ import { authpb, decodeProposal } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { bigintToBytes, type Clock, utf8 } from "@kvorum/base";
 import { storedNumber } from "@kvorum/mvcc";
-import { REVISION_BUMP } from "../../data-dir/snapshot/restore-options.js";
+import { REVISION_BUMP } from "../../data-dir/revision-jump.js";
 import { ROOT } from "../../state-machine/auth/auth-info.js";
 import { bcrypt } from "../../state-machine/auth/bcrypt.js";
 import { authLimits } from "../../state-machine/auth/limits.js";

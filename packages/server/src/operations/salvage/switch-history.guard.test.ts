@@ -55,7 +55,7 @@ function salvage(fs: FileSystem) {
   const place = { fs, dataDir: "/data", lock, loadEngine: async () => fileEngine("files", fs) };
   return salvageDataDir({
     ...place,
-    clock: nodeClock,
+    clock: { ...nodeClock, wallMs: () => Date.UTC(2027, 0) },
     sources: [],
     approve: () => true,
   });
@@ -73,7 +73,7 @@ function started(fs: FileSystem, dataDir = "/data"): Promise<string> {
 }
 
 const OLD = "term 2, revisions 2,4";
-const NEW = "term 1, revisions 2,4,1000000004";
+const NEW = "term 1, revisions 2,4,3153600000000";
 
 test.each<CrashMode>(["keep", "drop", "tear"])(
   "after a crash (%s) at any step a start finds one history or names the command, which finishes",

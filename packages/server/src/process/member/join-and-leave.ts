@@ -13,10 +13,12 @@ import {
 import { Sponsor } from "../../replication/membership/join/sponsor.js";
 import { joinTiming } from "../../replication/membership/join/waiting.js";
 import type { MembershipParts } from "../../replication/membership/wire-membership.js";
+import type { PendingJump } from "./pending-jump.js";
 
 interface Wiring extends MembershipParts {
   readonly consensus: Consensus;
   readonly transfer: LeaderTransfer;
+  readonly jump: Pick<PendingJump, "isPending">;
 }
 
 /** The changes of the membership that no operator asks for: joining, admitting and leaving. */

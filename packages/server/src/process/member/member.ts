@@ -47,6 +47,7 @@ import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.js";
 import { Leadership } from "./leadership.js";
 import { MemberLog } from "./member-log.js";
 import { statusFacts } from "./member-status.js";
+import { PendingJump } from "./pending-jump.js";
 import { StoreMaintenance } from "./store-maintenance.js";
 import { WatchTokens } from "./watch-tokens.js";
 import { type HistoryParts, wireHistory } from "./wire-history.js";
@@ -86,6 +87,7 @@ export class Member {
   readonly joinAndLeave: JoinAndLeave;
   readonly #parts: MemberParts;
   readonly #log: MemberLog;
+  readonly #jump: PendingJump;
   readonly #raft: RaftParts;
   readonly #ids: ProposalIds;
   readonly #membership: MembershipParts;
@@ -155,7 +157,8 @@ export class Member {
     this.#history = wireHistory(parts, { consensus: () => this.consensus, probe });
     this.#peers = this.#wirePeers();
     this.leadership = this.#wireLeadership();
-    this.#raft = wireRaftNode(parts, () => this.consensus.wake());
+    this.#jump = new PendingJump(parts);
+    this.#raft = wireRaftNode(parts, this.#jump, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
     this.watchTokens = new WatchTokens(parts, this.consensus.reads);
@@ -175,8 +178,8 @@ export class Member {
       setStorageVersion: (version) => this.maintenance.setStorageVersion(version),
     });
     this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
-    const transfer = this.#transfer;
-    this.joinAndLeave = new JoinAndLeave(parts, { ...this.#membership, consensus, transfer });
+    const joining = { ...this.#membership, consensus, transfer: this.#transfer, jump: this.#jump };
+    this.joinAndLeave = new JoinAndLeave(parts, joining);
     this.#duties = wireLeaderDuties({
       id: this.id,
       member: options,
@@ -288,12 +291,13 @@ export class Member {
     );
     // The others take a member that has published, but has no entry of a leader, for emptied.
     await this.#history.led;
+    await this.#jump.finish();
     const attributes = { id: this.id, name: options.name, clientUrls: options.advertiseClientUrls };
     await this.joinAndLeave.finishJoin(async () => {
       await this.#membership.publisher.publishAttributes(attributes);
       this.#reminder?.clear();
     });
-    // The way back to etcd needs the revision bump in the store, also after a kill.
+    // The way back to etcd needs a forced start's jump in the store, also after a kill.
     if (this.#parts.forcedIndex > disk.position.index) await this.#parts.opened.buffered.flush();
     this.revisionTimes.start();
     this.#space.start();
@@ -476,14 +480,16 @@ export class Member {
       onEmptyEntry: (entry) => {
         this.#membership.changes.emptyEntry(entry);
         this.leadership.termBegan(entry.term);
+        this.#jump.termBegan(entry.term, this.consensus, this.#membership.publisher);
       },
       onEntry: (entry) => {
-        this.#observer?.onEntry(entry);
+        if (!this.#jump.isPending) this.#observer?.onEntry(entry);
         position.current = entry;
         history.applying(entry, opened.store.currentRevision);
       },
       ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
       onApplied: (index) => {
+        this.#jump.applied();
         this.#history.applied();
         this.revisionTimes.applied();
         this.consensus.applied(index);

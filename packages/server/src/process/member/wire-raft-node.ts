@@ -8,6 +8,7 @@ import {
   openRaftNode,
   snapshotAt,
 } from "../../replication/consensus/open-raft-node.js";
+import type { PendingJump } from "./pending-jump.js";
 
 export interface RaftParts {
   readonly node: RawNode;
@@ -18,7 +19,7 @@ export interface RaftParts {
  * Creates the Raft core and the readers for entries that it no longer holds in memory.
  * @param wake schedules the Ready loop
  */
-export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {
+export function wireRaftNode(parts: MemberParts, jump: PendingJump, wake: () => void): RaftParts {
   const { options, disk, cluster, position } = parts;
   const confState =
     disk.position.index > 0
@@ -29,7 +30,7 @@ export function wireRaftNode(parts: MemberParts, wake: () => void): RaftParts {
     log: disk.log,
     confState,
     consistentIndex: disk.position.index,
-    snapshot: () => snapshotAt(position.current, cluster.members()),
+    snapshot: () => (jump.isPending ? undefined : snapshotAt(position.current, cluster.members())),
     unloaded: (low) => unloaded.from(low),
     backlog: (low) => backlog.take(low),
   });

@@ -5,6 +5,7 @@ import type { Caller } from "../../api/rpc/concurrency/local-client.js";
 import { watchKeys } from "../../api/rpc/concurrency/watch-keys.js";
 import type { V2Access } from "../../api/v2/access.js";
 import type { V2Api } from "../../api/v2/v2-api.js";
+import { readLastJump } from "../../data-dir/revision-jump.js";
 import { NO_METADATA, v2Observer } from "../../operations/diagnostics/v2-calls.js";
 import type { Config } from "../../shared/config/config.js";
 import { createInnerPeer } from "../../shared/http/inner-peer.js";
@@ -32,11 +33,19 @@ const CLUSTER = "/etcdserverpb.Cluster";
 /** What the API may ask of this member. */
 export function accessTo(member: Member, config: Config): V2Access {
   const own = { metadata: NO_METADATA, peer: createInnerPeer("v2") };
-  const observe = v2Observer(member.requests, (caller) => accessAs(caller, member, config));
-  return { ...accessAs(own, member, config), observe };
+  const { buffered } = member.store;
+  // A member serves only after its history's jump, so this stays as it is.
+  const parts = { member, config, lastJump: readLastJump(buffered.get.bind(buffered)) };
+  const observe = v2Observer(member.requests, (caller) => accessAs(caller, parts));
+  return { ...accessAs(own, parts), observe };
 }
 
-function accessAs(caller: Caller, member: Member, config: Config): V2Access {
+interface AccessParts extends Pick<V2Access, "lastJump"> {
+  readonly member: Member;
+  readonly config: Config;
+}
+
+function accessAs(caller: Caller, { member, config, lastJump }: AccessParts): V2Access {
   const { local, consensus, store } = member;
   const { MemberAddRequest, MemberListRequest, MemberRemoveRequest, MemberUpdateRequest } =
     etcdserverpb;
@@ -49,6 +58,7 @@ function accessAs(caller: Caller, member: Member, config: Config): V2Access {
     requestTimeoutMs: config.raft.requestTimeoutMs,
     txnOpsMax: config.limits.txnOpsMax,
     requestBytesMax: config.limits.requestBytesMax,
+    lastJump,
     isAudited: config.diagnostics.audit !== undefined,
     range: (request) => local.range(caller, request),
     txn: (request, waiter) => local.txn(waiter ? { ...caller, waiter } : caller, request),

@@ -10,8 +10,8 @@ const { InternalRaftRequest } = raftinternalpb;
 const RETRY_MS = 100;
 
 /**
- * Proposals that a member makes on its own behalf: its name and client URLs, and the cluster
- * version. Each is repeated until it is applied; the version only while this member leads.
+ * Proposals that a member makes on its own behalf: its name and client URLs, the cluster version,
+ * and a restore's jump. Each is repeated until it is applied; the last two only while it leads.
  */
 export class Publisher {
   readonly #proposer: Proposer;
@@ -38,7 +38,7 @@ export class Publisher {
     readonly clientUrls: readonly string[];
   }): Promise<void> {
     const clientUrls = member.clientUrls.length > 0 ? [...member.clientUrls] : [NO_CLIENT_URL];
-    return this.#untilApplied({
+    return this.untilApplied({
       clusterMemberAttrSet: {
         memberID: member.id,
         memberAttributes: { name: member.name, clientUrls },
@@ -52,7 +52,7 @@ export class Publisher {
    * @throws ApiError "notLeader" when this member leads no more: the next leader may know better
    */
   setClusterVersion(version: string, isLeader: () => boolean): Promise<void> {
-    return this.#untilApplied({ clusterVersionSet: { ver: version } }, isLeader);
+    return this.untilApplied({ clusterVersionSet: { ver: version } }, isLeader);
   }
 
   /**
@@ -67,7 +67,8 @@ export class Publisher {
     this.#stopped = true;
   }
 
-  #untilApplied(
+  /** @throws ApiError "notLeader" once the request is not wanted any more */
+  untilApplied(
     request: Partial<raftinternalpb.InternalRaftRequest>,
     isWanted = () => true,
   ): Promise<void> {

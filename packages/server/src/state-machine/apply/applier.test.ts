@@ -70,6 +70,31 @@ const alarm = (action: etcdserverpb.AlarmRequest_AlarmAction, type: etcdserverpb
 const raise = (type: etcdserverpb.AlarmType) => applier.apply(alarm(Action.ACTIVATE, type));
 const putOf = (key: string) => ({ $case: "requestPut" as const, value: put(key).put! });
 
+describe("the revision", () => {
+  const jump = (revision: number, restoredRevision: number) =>
+    other({ revisionJump: { revision, bump: 1_000, restoredRevision } });
+  const revisions = () => [opened.store.currentRevision, opened.store.compactRevision];
+
+  test("jumps once after a restore, whatever was written before, and despite alarms", () => {
+    applier.apply(put("a"));
+    for (const type of [AlarmType.NOSPACE, AlarmType.CORRUPT]) raise(type);
+    for (const revision of [4e12, 5e12]) applier.apply(jump(revision, 1));
+    expect(revisions()).toEqual([4e12, 4e12]);
+    applier.apply(jump(4e12, 0));
+    expect(revisions(), "a forced start with a clock that is behind").toEqual([
+      4e12 + 1e3,
+      4e12 + 1e3,
+    ]);
+  });
+
+  test("rises by the entry of 0.5.0's forced start, which writes no record", async () => {
+    const entry = other({ compaction: { revision: -1e9, physical: false } });
+    applier.apply({ ...entry, idHigh: 0, idLow: 0 });
+    expect(revisions()).toEqual([1e9 + 1, 1e9 + 1]);
+    expect(opened.store.stat().keys).toBe(0);
+  });
+});
+
 test("writes reach the store in order", () => {
   expect(applier.apply(put("a"))).toMatchObject({ kind: "put", revision: 2 });
   expect(applier.apply(txn(putOf("b")))).toMatchObject({ kind: "txn", revision: 3 });

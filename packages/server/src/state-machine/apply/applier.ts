@@ -10,6 +10,12 @@ import {
 } from "@kvorum/api";
 import type { LeaseId, LogIndex } from "@kvorum/base";
 import type { SlicedWrite } from "@kvorum/mvcc";
+import {
+  isJumpPending,
+  lastJumpPut,
+  type RevisionJump,
+  targetOf,
+} from "../../data-dir/revision-jump.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import { AuthApplier, refuse } from "../auth/auth-applier.js";
@@ -68,6 +74,7 @@ export class Applier {
    */
   prepare(proposal: DecodedProposal, consumer: WriteConsumer): boolean {
     if (this.#prepared instanceof ApiError) return true;
+    if (proposal.other?.revisionJump !== undefined) this.#options.opened.store.prepareJump();
     try {
       this.#prepared ??= this.#beginWrite(proposal, consumer);
       return this.#prepared?.runSlice() ?? true;
@@ -99,6 +106,7 @@ export class Applier {
       return proposal.txn === undefined ? response : this.#checkQuota(this.#txnCost, response);
     }
     if (proposal.other === undefined) return NONE;
+    if (proposal.other.revisionJump !== undefined) return this.#jump(proposal.other.revisionJump);
     const bump = revisionBumpOf(proposal);
     if (bump > 0) {
       const { done } = store.bumpRevision(bump);
@@ -172,6 +180,22 @@ export class Applier {
       cluster.setDowngrade({ enabled, targetVersion: enabled ? ver : "" });
     }
     return this.#auth.apply(request, who, index) ?? NONE;
+  }
+
+  /** No alarm refuses it, since a restored cluster with an alarm must serve to be disarmed. */
+  #jump(jump: RevisionJump): AppliedResponse {
+    const { opened, logger } = this.#options;
+    const { store, buffered } = opened;
+    const { restoredRevision } = jump;
+    const get = buffered.get.bind(buffered);
+    if (restoredRevision > 0 && !isJumpPending(get, restoredRevision)) return NONE;
+    const from = store.currentRevision;
+    const revision = targetOf(jump, from);
+    const { done } = store.jumpTo(revision);
+    const { bucket, key, value } = lastJumpPut(revision);
+    buffered.put(bucket, key, value);
+    logger.info("a new history begins, and earlier revisions are compacted", { from, revision });
+    return { kind: "compaction", revision, done };
   }
 
   #grant(request: etcdserverpb.LeaseGrantRequest): AppliedResponse {

@@ -38,6 +38,7 @@ export class FarCluster {
       txnOpsMax,
       requestBytesMax,
       isAudited,
+      lastJump: 0,
       requestTimeoutMs: 7_000,
       memberId: role === "leader" ? 1n : 2n,
       standing: () => ({ isAuthEnabled: false, leader: 1n }),

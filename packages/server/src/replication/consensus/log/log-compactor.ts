@@ -124,7 +124,7 @@ export class LogCompactor {
     this.#options.wal.releaseTo(index);
   }
 
-  /** No peer may get the revision bump as an entry; see `revision-bump.ts`. */
+  /** No peer may get a forced start's revision jump as an entry, since etcd can't apply it. */
   #dropForced(applied: LogIndex): void {
     const { node, forcedIndex } = this.#options;
     if (forcedIndex > 0 && applied >= forcedIndex) node.compact(forcedIndex);

@@ -30,6 +30,8 @@ export interface SponsorOptions {
   readonly propose: (request: Partial<raftinternalpb.InternalRaftRequest>) => Promise<unknown>;
   /** The members whose publication was in the WAL, but not in the store, at the start. */
   readonly publishedInLog: ReadonlySet<MemberId>;
+  /** Pending from a restore until the restored members have elected a leader. */
+  readonly jump: { readonly isPending: boolean };
   /** Those of this member's note, until it serves. */
   readonly founderUrls: () => readonly string[];
   /** Aborted with an ApiError when this member stops. */
@@ -41,6 +43,10 @@ type Outcome = NonNullable<joinpb.JoinResponse["outcome"]>;
 const NO_QUORUM =
   "no quorum of the cluster responds, so start its other members. If their data are lost, " +
   "restart one member that has data with --force-new-cluster (docs/operations/recovery.md#a-lost-quorum)";
+
+const JUMP_PENDING =
+  "the cluster was restored, and admits nobody until a quorum of its restored members has started. " +
+  "Restore the others from the same snapshot, or restore one member alone in --initial-cluster";
 
 const NEEDS_CERTIFICATE =
   "authentication is on, and a member gets all data without a login. Give it a peer certificate " +
@@ -84,7 +90,8 @@ export class Sponsor implements PeerSponsor {
   }
 
   async #admit(joiner: joinpb.JoinRequest, { hasCertificate }: JoinCaller): Promise<Outcome> {
-    const { member, cluster, opened } = this.#options;
+    const { member, cluster, opened, jump } = this.#options;
+    if (jump.isPending) return unavailable(JUMP_PENDING);
     const secondVoter = this.#awaitedSecondVoter();
     if (secondVoter === undefined && !(await this.#reachesQuorum())) return unavailable(NO_QUORUM);
     // The response to an earlier request of the same process was lost.

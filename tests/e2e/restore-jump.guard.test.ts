@@ -5,6 +5,7 @@ import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
 import { run } from "../../packages/ctl/src/test-support.js";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
 import { startEmbedded } from "../../packages/server/src/embed.js";
+import { clusterId as clusterIdOf } from "../../packages/server/src/shared/cluster/ids.js";
 import { backupMetrics } from "../support/backup.js";
 import { removeScratch, scratchDirectory } from "../support/scratch.js";
 
@@ -49,7 +50,7 @@ async function restored(words: string[], tool: Parameters<typeof run>[0] = kvoru
   return { dataDir, printed: out + err, ...(await stateOf(dataDir)) };
 }
 
-test("only a restore without flags bumps by itself, and changes the cluster id", async () => {
+test("only a restore without flags jumps, and changes the cluster id", async () => {
   const file = newPath();
   await served(newPath(), async ({ kv }, endpoint) => {
     for (const value of ["old", "new"]) await kv.put("k", value);
@@ -71,14 +72,64 @@ test("only a restore without flags bumps by itself, and changes the cluster id",
   expect(explicit).toMatchObject({ ...bumped, clusterId });
 
   const implicit = await restored(words);
-  expect(implicit).toMatchObject(bumped);
-  expect(implicit.clusterId).not.toBe(clusterId);
-  expect(implicit.printed).toMatch(/from 3 to 1000000003 .* larger bump/);
-  expect(await restored(words, kvorumctl)).toMatchObject({
-    ...bumped,
-    clusterId: implicit.clusterId,
-  });
+  expect(implicit.old).toBe("compacted");
+  expect(implicit.revision).toBeGreaterThan(BUMP + 3);
+  // The second is the id that Kvorum 0.5.0 gives.
+  expect([clusterId, clusterIdOf([0x8e9e05c52164694dn, 1_000_000_000n])]).not.toContain(
+    implicit.clusterId,
+  );
+  const second = await restored(words, kvorumctl);
+  expect(second).toMatchObject({ old: "compacted", clusterId: implicit.clusterId });
+  expect(second.revision).toBeGreaterThan(implicit.revision);
+
+  // The jump shows in a snapshot before the next write, and is not repeated by a start.
+  const next = newPath();
+  await run(kvorumutl, ["snapshot", "save", next, "--data-dir", second.dataDir]);
+  const status = await run(kvorumutl, ["snapshot", "status", next, "-w", "json"]);
+  expect(JSON.parse(status.out).revision).toBe(second.revision);
+  expect((await stateOf(second.dataDir)).revision).toBe(second.revision);
+  const kept = await restored(["snapshot", "restore", next, "--bump-revision=0"]);
+  expect(kept.revision).toBe(second.revision);
+
+  const pending = newPath();
+  await run(kvorumutl, [...words, "--data-dir", pending]);
+  for (const verb of [
+    ["snapshot", "save", newPath()],
+    ["convert", "--backend=etcd"],
+  ]) {
+    const { code, err } = await run(kvorumutl, [...verb, "--data-dir", pending]);
+    expect([code, err]).toEqual([1, expect.stringContaining("only from its first leader")]);
+  }
+  await run(kvorumutl, ["convert", "--backend=sqlite", "--data-dir", pending]);
+  expect((await stateOf(pending)).revision).toBeGreaterThan(second.revision);
 }, 240_000);
+
+test.each([0, 2])(
+  "the v2 index jumps too, after %i changes in the snapshot",
+  async (changes) => {
+    const [file, flags] = [newPath(), { "enable-v2": "true" }];
+    const ask = async (endpoint: string, query: string, method = "PUT") => {
+      const response = await fetch(`http://${endpoint}/v2/keys/k?${query}`, { method });
+      return (await response.json()) as { errorCode?: number; node: { modifiedIndex: number } };
+    };
+    const set = async (endpoint: string) => (await ask(endpoint, "value=v")).node.modifiedIndex;
+    const save = async (_: Client, endpoint: string) => {
+      for (let i = 0; i < changes; i++) await set(endpoint);
+      const words = [`--endpoints=${endpoint}`, "--dial-timeout=60s", "snapshot", "save", file];
+      await run(kvorumctl, words);
+      return set(endpoint);
+    };
+    const held = await served(newPath(), save, flags);
+    const { dataDir, revision } = await restored(["snapshot", "restore", file]);
+    const resume = async (_: Client, endpoint: string) => {
+      const watch = await ask(endpoint, `wait=true&waitIndex=${held + 1}`, "GET");
+      return [watch.errorCode, await set(endpoint), await set(endpoint)];
+    };
+    expect(await served(dataDir, resume, flags)).toEqual([401, revision + 1, revision + 2]);
+    expect(await served(dataDir, resume, flags)).toEqual([401, revision + 3, revision + 4]);
+  },
+  240_000,
+);
 
 test("the restore of a backup goes beyond every timeline, also by way of a file", async () => {
   const url = `file://${newPath()}`;
@@ -95,15 +146,15 @@ test("the restore of a backup goes beyond every timeline, also by way of a file"
     );
   await archive(newPath());
   const first = await restored(["backup", "restore", url]);
-  expect(first).toMatchObject({ revision: BUMP + 2, old: "compacted" });
-  expect(first.printed).toContain("from 2 to 1000000002");
+  expect(first.old).toBe("compacted");
   await archive(first.dataDir);
 
   const words = ["backup", "restore", url, "--timeline", /timeline (\S+)/.exec(first.printed)![1]!];
   const file = newPath();
-  const beyond = { revision: 2 * BUMP + 2, old: "compacted", clusterId: first.clusterId };
-  expect(await restored([...words, "--output", file])).toMatchObject(beyond);
-  expect(await restored(["snapshot", "restore", file])).toMatchObject(beyond);
+  const second = await restored([...words, "--output", file]);
+  expect(second).toMatchObject({ old: "compacted", clusterId: first.clusterId });
+  expect(second.revision).toBeGreaterThan(first.revision + 1);
+  expect((await restored(["snapshot", "restore", file])).revision).toBeGreaterThan(second.revision);
   expect(await restored([...words, "--bump-revision=0"])).toMatchObject({
     revision: 2,
     old: "old",

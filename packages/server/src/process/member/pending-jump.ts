@@ -1,0 +1,64 @@
+import { ApiError } from "@kvorum/api";
+import type { Term } from "@kvorum/base";
+import type { MemberParts } from "../../boot/open-member.js";
+import { isJumpPending, jumpAt, removeJumpMark } from "../../data-dir/revision-jump.js";
+import type { Consensus } from "../../replication/consensus/consensus.js";
+import type { Publisher } from "../../replication/membership/publisher.js";
+
+/**
+ * The revision jump that a restored member waits for; see `revision-jump.ts`. Members that were
+ * restored one by one must agree, so their leader reads its clock and proposes the jump.
+ *
+ * Until then the member serves no client, backs up nothing, admits nobody and sends no snapshot.
+ * Its log begins after a snapshot, so every later member gets a store that has jumped, and never
+ * the entry, which etcd can't apply.
+ */
+export class PendingJump {
+  readonly #parts: MemberParts;
+  readonly #jumped = Promise.withResolvers<void>();
+  #isPending = true;
+
+  constructor(parts: MemberParts) {
+    this.#parts = parts;
+    this.applied();
+  }
+
+  get isPending(): boolean {
+    return this.#isPending;
+  }
+
+  /** Call it after each batch of applied entries, and after a leader's snapshot. */
+  applied(): void {
+    if (!this.#isPending) return;
+    const { opened, restoredRevision } = this.#parts;
+    const { store, buffered } = opened;
+    // A jump compacts, so the engine need not be read before that.
+    if (restoredRevision > 0 && store.compactRevision <= restoredRevision) return;
+    this.#isPending = isJumpPending(buffered.get.bind(buffered), restoredRevision);
+    if (!this.#isPending) this.#jumped.resolve();
+  }
+
+  /** Call it when a term's first entry is applied. Its leader then knows of any earlier jump. */
+  termBegan(term: Term, { node }: Consensus, publisher: Publisher): void {
+    const { options, restoredRevision } = this.#parts;
+    const leads = () => node.isLeader && node.term === term;
+    this.applied();
+    if (!this.#isPending || !leads()) return;
+    const revisionJump = { ...jumpAt(options.clock.wallMs()), restoredRevision };
+    publisher
+      .untilApplied({ revisionJump }, () => this.#isPending && leads())
+      .catch((error: unknown) => {
+        // An ApiError says that the term has ended. The next leader then proposes its own jump.
+        if (!(error instanceof ApiError)) options.onFault(error);
+      });
+  }
+
+  /** Resolves when the engine durably has the jump, if the member was restored. */
+  async finish(): Promise<void> {
+    const { options, disk, opened, restoredRevision } = this.#parts;
+    if (restoredRevision === 0) return;
+    await this.#jumped.promise;
+    await opened.buffered.flush();
+    await removeJumpMark({ fs: options.fs, dataDir: disk.dataDir });
+  }
+}
