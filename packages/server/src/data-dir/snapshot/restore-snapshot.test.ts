@@ -64,6 +64,23 @@ async function contentOf(engine: Engine): Promise<string[]> {
   return lines;
 }
 
+test.each([
+  ["meta", "storageVersion"],
+  ["cluster", "clusterVersion"],
+] as const)("the snapshot of a newer etcd is refused by its %s/%s", async (bucket, name) => {
+  const restoreAt = async (version: string) => {
+    const record = { bucket, key: Buffer.from(name), value: Buffer.from(version) };
+    const backend = await openFilled(lastingEngine(), [record]);
+    await fs.writeFile(FILE, await collect(await saveSnapshot(await backend.view())));
+    return restoreSnapshot(options);
+  };
+  for (const version of ["3.8.0", "3.10.0", "4.0.0"])
+    await expect(restoreAt(version)).rejects.toThrow(`etcd "${version}", but`);
+  await expect(restoreAt("3.8.0")).rejects.toThrow("etcdctl downgrade enable 3.7");
+  expect(await fs.stat("/data")).toBeUndefined();
+  await restoreAt("3.7.0");
+});
+
 describe("a restored data dir", () => {
   test("holds the files of a member", async () => {
     const report = await restoreSnapshot(options);

@@ -31,6 +31,7 @@ import { asStorageError } from "./as-storage-error.js";
 import { fillStore, withCheckpoint } from "./fill-store.js";
 import { type ImportReport, importBolt, requireCountable } from "./import-bolt.js";
 import { openSnapshot } from "./open-snapshot.js";
+import { refuseNewer } from "./refuse-newer.js";
 import {
   checkRestoreOptions,
   type NewCluster,
@@ -61,6 +62,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<RestoreR
   const source = await openSnapshot(options.fs, options.file);
   try {
     await verifySnapshotFile(source, { skipHashCheck: options.skipHashCheck });
+    await refuseNewer(source);
     // That may take minutes, in which a member or another restore may have begun there.
     await requireEmptyDirectories(options);
     return { ...(await restoreVerified(options, source, cluster)), cluster };

@@ -10,13 +10,13 @@ import { missingDatabase, receivedDatabasePath } from "../../data-dir/received-m
 import { StorageError } from "../../data-dir/storage-error.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
 import { firstResponse } from "../../replication/peer/first-response.js";
-import { etcdVersion, majorMinor } from "../../shared/config/version.js";
+import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.js";
 import { membershipDifference } from "./check-membership.js";
 import { checkPermissions } from "./check-permissions.js";
 import { checkV2Store } from "./check-v2-store.js";
 import type { EtcdDatabase } from "./etcd-database.js";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
-import { minorOf, type StoreState } from "./store-state.js";
+import type { StoreState } from "./store-state.js";
 
 /**
  * How long a peer may take to tell its version. A member that is itself adopting accepts the

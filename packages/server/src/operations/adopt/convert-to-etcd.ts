@@ -22,6 +22,7 @@ import { findLeftovers } from "../../data-dir/unnamed-stores.js";
 import { rewriteWal } from "../../data-dir/wal/rewrite-wal.js";
 import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.js";
 import { confStateOf } from "../../replication/consensus/open-raft-node.js";
+import { minorOf } from "../../shared/config/version.js";
 import { type ContentHashes, totalOf } from "../convert/content-hashes.js";
 import { type Conversion, verifyCopy } from "../convert/conversion.js";
 import {
@@ -44,7 +45,7 @@ import { etcdStartDemands, removalCredit } from "../convert/start-demands.js";
 import { viewOfBolt } from "./etcd-database.js";
 import { findKeptDatabase } from "./keep-database.js";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
-import { minorOf, readStoreState, type StoreState } from "./store-state.js";
+import { readStoreState, type StoreState } from "./store-state.js";
 import { removeIfPresent, removeKvorumFiles, switchToEtcd } from "./switch-owner.js";
 
 export type ToEtcdOptions = Omit<ConvertOptions, "to">;

@@ -41,12 +41,6 @@ export function emptyCluster(): Cluster {
   return new Cluster({ id: 0n, store: storeInMemory() });
 }
 
-/** The Y of "3.Y.Z": 0 for no version, and infinite for another major version. */
-export function minorOf(version: string): number {
-  if (version === "") return 0;
-  return Number(/^3\.(\d+)/.exec(version)?.[1] ?? Number.POSITIVE_INFINITY);
-}
-
 function storeInMemory(): ClusterStore {
   const records = new Map<string, readonly [Uint8Array, Uint8Array]>();
   const nameOf = (bucket: Bucket, key: Uint8Array) => `${bucket}/${asBuffer(key).toString("hex")}`;

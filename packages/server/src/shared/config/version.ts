@@ -8,6 +8,12 @@ export function majorMinor(version: string): string {
   return version.split(".", 2).join(".");
 }
 
+/** The Y of "3.Y.Z": 0 for no version, and infinite for another major version. */
+export function minorOf(version: string): number {
+  if (version === "") return 0;
+  return Number(/^3\.(\d+)/.exec(version)?.[1] ?? Number.POSITIVE_INFINITY);
+}
+
 /** What the process runs on; given by the host, because reading it is no business of pure code. */
 export interface Runtime {
   /** "v20.20.0" */
