@@ -176,4 +176,4 @@ const BUCKETS_IN_ORDER: readonly Bucket[] = [
 ];
 
 /** Records of bucket "meta" that may differ between equal members. */
-const META_OF_MEMBER = new Set(["term", "consistent_index", "storageVersion"]);
+const META_OF_MEMBER = new Set(["term", "consistent_index", "storageVersion", "olderEpochs"]);

@@ -4,6 +4,7 @@ import { RecordSum } from "@kvorum/mvcc";
 import type { Entry } from "@kvorum/raft";
 import type { Position } from "../position.js";
 import { type Epoch, type History, HistoryBuilder, type Origin } from "./history.js";
+import { type EpochStore, keepEpoch } from "./older-epochs.js";
 
 /** With this many samples, two members can compare sums while up to about 2^22 entries apart. */
 const SAMPLES = 24;
@@ -80,10 +81,14 @@ export class AppliedHistory {
   /**
    * Call it just before an entry is applied.
    * @param revision the store's revision before the entry
+   * @param store keeps the epoch that the history drops for a new one
    */
-  applying(entry: Entry, revision: MainRevision): void {
+  applying(entry: Entry, revision: MainRevision, store?: EpochStore): void {
     this.#takeSample();
-    if (entry.term !== this.term) this.#updateEpoch();
+    if (entry.term !== this.term) {
+      this.#updateEpoch();
+      this.#builder.onDropped = store && ((first, dropped) => keepEpoch(store, first, dropped));
+    }
     if (!this.#builder.append(entry)) return;
     this.#hasNews = true;
     const open = this.#builder.open!;
@@ -100,6 +105,8 @@ export class AppliedHistory {
     const { origin } = this.#builder;
     if (theirs !== undefined) this.#builder = new HistoryBuilder(theirs);
     else this.#builder.forgetSums();
+    // It would write to the store that was replaced.
+    this.#builder.onDropped = undefined;
     this.#builder.moveTo(position);
     this.#builder.origin ??= origin;
     this.sum.restart(this.#builder.open?.sum ?? 0);

@@ -26,11 +26,13 @@ export const EMPTY_ORIGIN: Origin = { revision: 1, hash: 0n };
 /**
  * The most epochs in a history: the newest ones, and the first with a proposal. They take 1.3 kB.
  */
-const EPOCHS_MAX = 32;
+export const EPOCHS_MAX = 32;
 
 /** Builds the history of a log, entry by entry. */
 export class HistoryBuilder {
   origin: Origin | undefined;
+  /** Is told of each epoch that no longer fits, and of the first one with a proposal, which stays. */
+  onDropped: ((first: Epoch, dropped: Epoch) => void) | undefined;
   #epochs: Epoch[];
   #index: LogIndex;
 
@@ -119,7 +121,10 @@ export class HistoryBuilder {
   #begin(fields: Pick<Epoch, "term" | "first" | "isWhole">): Epoch {
     const epochs = this.#epochs;
     const epoch = historypb.Epoch.fromPartial({ ...fields, last: fields.first });
-    if (epochs.push(epoch) > EPOCHS_MAX) epochs.splice(epochs[0]!.proposalIndex > 0 ? 1 : 0, 1);
+    if (epochs.push(epoch) <= EPOCHS_MAX) return epoch;
+    const first = epochs[0]!;
+    const [dropped] = epochs.splice(first.proposalIndex > 0 ? 1 : 0, 1);
+    if (dropped !== first) this.onDropped?.(first, dropped!);
     return epoch;
   }
 }

@@ -213,7 +213,7 @@ export class OfflineStore implements Replica {
   /** Applies a WAL entry. Unlike an archived one, it has a term, and may change the membership. */
   applyLogged(entry: Entry): Promise<void> | undefined {
     const { type, term, index, data } = entry;
-    this.#options.logged?.history.applying(entry, this.revision);
+    this.#options.logged?.history.applying(entry, this.revision, this.#opened.buffered);
     this.#position.term = term;
     if (type === EntryType.Normal) return this.apply(data, index);
     this.#position.index = index;

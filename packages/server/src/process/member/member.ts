@@ -143,6 +143,8 @@ export class Member {
     this.#parts = parts;
     const { options, disk, opened, cluster } = parts;
     const { clock } = options;
+    const jump = new PendingJump(parts);
+    this.#jump = jump;
     this.id = disk.log.memberId;
     this.clusterId = disk.log.clusterId;
     this.#log = new MemberLog(options, { memberId: this.id, clusterId: this.clusterId });
@@ -157,8 +159,7 @@ export class Member {
     this.#history = wireHistory(parts, { consensus: () => this.consensus, probe });
     this.#peers = this.#wirePeers();
     this.leadership = this.#wireLeadership();
-    this.#jump = new PendingJump(parts);
-    this.#raft = wireRaftNode(parts, this.#jump, () => this.consensus.wake());
+    this.#raft = wireRaftNode(parts, jump, () => this.consensus.wake());
     this.consensus = this.#wireConsensus();
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
     this.watchTokens = new WatchTokens(parts, this.consensus.reads);
@@ -177,9 +178,9 @@ export class Member {
       storageVersion: () => this.maintenance.storageVersion(),
       setStorageVersion: (version) => this.maintenance.setStorageVersion(version),
     });
-    this.#transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
-    const joining = { ...this.#membership, consensus, transfer: this.#transfer, jump: this.#jump };
-    this.joinAndLeave = new JoinAndLeave(parts, joining);
+    const transfer = new LeaderTransfer({ ...options, consensus, cluster, peers: this.#peers });
+    this.#transfer = transfer;
+    this.joinAndLeave = new JoinAndLeave(parts, { ...this.#membership, consensus, transfer, jump });
     this.#duties = wireLeaderDuties({
       id: this.id,
       member: options,
@@ -198,11 +199,8 @@ export class Member {
       peers: this.#peers,
       received: this.#received,
     });
-    this.#openStreams = new OpenStreams({
-      clock,
-      electionTimeoutMs: options.electionTimeoutMs,
-      hasLeader: () => this.consensus.node.leader !== 0n,
-    });
+    const hasLeader = () => consensus.node.leader !== 0n;
+    this.#openStreams = new OpenStreams({ ...options, hasLeader });
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
     const services = this.#wireServices();
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
@@ -485,7 +483,7 @@ export class Member {
       onEntry: (entry) => {
         if (!this.#jump.isPending) this.#observer?.onEntry(entry);
         position.current = entry;
-        history.applying(entry, opened.store.currentRevision);
+        history.applying(entry, opened.store.currentRevision, opened.buffered);
       },
       ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
       onApplied: (index) => {

@@ -1,5 +1,6 @@
 import type { MemberParts } from "../../boot/open-member.js";
 import { encodeHistory } from "../../data-dir/history/history.js";
+import type { Get } from "../../data-dir/position.js";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import { DivergenceWatch } from "../../replication/consistency/divergence-watch.js";
@@ -24,7 +25,8 @@ export function wireHistory(
   const onOutvoted = (error: Error) => corruption.outvoted(error);
   const divergence = new DivergenceWatch({ ...member, cluster, applied, probe, onOutvoted });
   const shared = { member, id, cluster, applied, logged, publishedInLog, consensus, divergence };
-  const guard = new HistoryGuard(shared);
+  const get: Get = (bucket, key) => parts.opened.buffered.get(bucket, key);
+  const guard = new HistoryGuard({ ...shared, get });
   const { promise: led, resolve: onLed } = Promise.withResolvers<void>();
   if (applied.term > FOUNDING_TERM) onLed();
   return {

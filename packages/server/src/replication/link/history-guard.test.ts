@@ -4,6 +4,7 @@ import { FUZZ_TIMEOUT_MS, fuzz } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { AppliedHistory } from "../../data-dir/history/applied-history.js";
 import { HistoryBuilder, type Origin } from "../../data-dir/history/history.js";
+import type { EpochStore } from "../../data-dir/history/older-epochs.js";
 import { logOf } from "../../data-dir/history/test-support.js";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
 import { HistoryGuard, type HistoryGuardOptions } from "./history-guard.js";
@@ -22,6 +23,8 @@ interface Setting {
   readonly leader?: bigint;
   /** The store has only so many of the WAL's entries yet. */
   readonly appliedCount?: number;
+  /** Unlike a store of 0.5.0, it has kept the epochs that its history has dropped. */
+  readonly hasOlderEpochs?: boolean;
 }
 
 /** One of three voters. */
@@ -40,10 +43,20 @@ function memberOf(id: bigint, terms: Record<number, number[]>, setting: Setting 
   const reads: { ready(): void; failed(): void }[] = [];
   const stored = new HistoryBuilder(builder.build());
   stored.cutTo(setting.appliedCount ?? builder.index);
+  let record: Uint8Array | undefined;
+  const store: EpochStore = {
+    get: () => record,
+    put(_bucket, _key, value) {
+      record = value;
+    },
+  };
   const applied = new AppliedHistory(clock, stored.build());
+  const witness = new AppliedHistory(clock, new HistoryBuilder().build());
+  for (const entry of setting.hasOlderEpochs ? logOf(terms) : []) witness.applying(entry, 1, store);
   const guard = new HistoryGuard({
     id,
     applied,
+    get: store.get,
     logged: builder.build(),
     publishedInLog: new Set(),
     member: {
@@ -146,7 +159,7 @@ const ELECTED_OFTEN = {
 const ROLLED_BACK = { ...OURS, 3: [0, 9] };
 
 describe.each([
-  ["has seen many elections", {}, {}],
+  ["has seen many elections with 0.5.0", {}, {}],
   ["was upgraded later", { knownFrom: 80 }, { knownFrom: 4 }],
 ])("a member that shares no term, since it %s,", (_, its, ours) => {
   test("is refused if it is ahead of the commit index", () => {
@@ -163,6 +176,34 @@ describe.each([
     expect(probe(member, memberOf(1n, ELECTED_OFTEN, its))).toBe(true);
     member.guard.missed(1n);
     expect(probe(member, memberOf(1n, ELECTED_OFTEN, its))).toBe(false);
+  });
+});
+
+describe.each([34, 500])("after %i elections", (count) => {
+  /** Terms 4, 6, 8 and so on, of which every third has no proposal. */
+  const elected = (terms: number) => ({
+    ...OURS,
+    ...Object.fromEntries(
+      Array.from({ length: terms }, (_, i) => [4 + 2 * i, i % 3 === 2 ? [0] : [0, 100 + i]]),
+    ),
+  });
+  const long = (id: bigint) => memberOf(id, elected(count), { hasOlderEpochs: true });
+  const points = [1, 2, 3, count >> 1, count - 33, count - 31];
+
+  test.each(points)("a member that was away since election %i is admitted at once", (since) => {
+    const away = memberOf(2n, elected(since));
+    expect(probe(away, long(1n))).toBe(true);
+    expect(away.reads).toEqual([]);
+  });
+
+  test.each(points)("one that has gone another way since election %i is refused", (since) => {
+    for (const term of [3 + 2 * since, 4 + 2 * since, 9 + 2 * since]) {
+      const forked = memberOf(2n, { ...elected(since), [term]: [0, 9] }, { hasOlderEpochs: true });
+      const member = long(1n);
+      expect([probe(member, forked), member.guard.refuses(2n)]).toEqual([false, true]);
+      for (const other of [member, long(3n), member]) expect(probe(forked, other)).toBe(false);
+      expect(forked.faults).toEqual([expect.stringContaining("they differ since entry")]);
+    }
   });
 });
 

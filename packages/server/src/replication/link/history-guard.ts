@@ -1,8 +1,11 @@
 import { historypb } from "@kvorum/api";
 import { hexId, type LogIndex, type MemberId, messageOf } from "@kvorum/base";
+import { MvccError } from "@kvorum/mvcc";
 import type { AppliedHistory } from "../../data-dir/history/applied-history.js";
 import { compareHistories } from "../../data-dir/history/compare-histories.js";
 import { type History, requireShort } from "../../data-dir/history/history.js";
+import { withOlderEpochs } from "../../data-dir/history/older-epochs.js";
+import type { Get } from "../../data-dir/position.js";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
 import type { Cluster } from "../../shared/cluster/cluster.js";
 import { hasPublished } from "../../shared/cluster/cluster-member.js";
@@ -17,6 +20,8 @@ export interface HistoryGuardOptions {
   readonly id: MemberId;
   readonly cluster: Cluster;
   readonly applied: AppliedHistory;
+  /** Reads the store, which has the older epochs. */
+  readonly get: Get;
   /** The history of the WAL as the start has found it. The store may be far behind that. */
   readonly logged: History;
   /** The members whose client URLs are in entries of that WAL which the store lacked. */
@@ -91,11 +96,11 @@ export class HistoryGuard implements HistoryGate {
     }).length;
   }
 
-  announce(to: MemberId, findsYouAhead = false): string {
+  announce(to: MemberId, { findsYouAhead = false, history = this.#ours() } = {}): string {
     const { id, applied, consensus } = this.#options;
     const announcement = {
       from: id,
-      history: this.#ours(),
+      history,
       samples: applied.samples(),
       isBlank: this.#isBlankTo(to),
       remembersYou: this.#remembers(to),
@@ -109,7 +114,9 @@ export class HistoryGuard implements HistoryGate {
     const theirs = this.#decode(from, announced);
     const refusal = theirs && (this.#judge(theirs) ?? this.#judgeBlank(theirs));
     if (refusal !== undefined) this.#log(from, refusal);
-    const announcement = this.announce(from, refusal?.kind === "ahead");
+    // With the older epochs that have decided it, the other member comes to the same result.
+    const history = theirs ? this.#oursFor(theirs.history) : this.#ours();
+    const announcement = this.announce(from, { findsYouAhead: refusal?.kind === "ahead", history });
     return { announcement, isRefused: refusal !== undefined };
   }
 
@@ -158,8 +165,21 @@ export class HistoryGuard implements HistoryGate {
     return history.index > logged.index ? history : { ...logged, origin: history.origin };
   }
 
+  /** Our history, with older epochs if the recent ones don't tell how it relates to `theirs`. */
+  #oursFor(theirs: History): History {
+    const ours = this.#ours();
+    const found = compareHistories({ name: "", history: ours }, { name: "", history: theirs });
+    try {
+      return found.kind === "unknown" ? withOlderEpochs(this.#options.get, ours, theirs) : ours;
+    } catch (error) {
+      // The store has reported it to `onFault`, and the member is about to end.
+      if (error instanceof MvccError && error.code === "UNREADABLE") return ours;
+      throw error;
+    }
+  }
+
   #compare({ from, history }: Announcement): { isSame: boolean; refusal?: Refusal } {
-    const ours = { name: "this member", history: this.#ours() };
+    const ours = { name: "this member", history: this.#oursFor(history) };
     const found = compareHistories(ours, { name: `member ${hexId(from)}`, history });
     if (found.kind !== "other") return { isSame: found.kind === "same" };
     return {
@@ -206,7 +226,7 @@ export class HistoryGuard implements HistoryGate {
 
   /**
    * Two histories may share nothing: one that began with etcd or 0.3.0 lacks its origin and its
-   * early terms, and each forgets old terms. But no member is ahead of its cluster's commit index.
+   * early terms. But no member is ahead of its cluster's commit index.
    */
   #judgeUnknown({ from, history, hasLeader }: Announcement): Refusal | undefined {
     const ours = this.#ours();
