@@ -104,6 +104,35 @@ test("only a restore without flags jumps, and changes the cluster id", async () 
   expect((await stateOf(pending)).revision).toBeGreaterThan(second.revision);
 }, 240_000);
 
+test("a sole member records its peer URL in a new history, or in place of the default", async () => {
+  const file = newPath();
+  const url = (port: number) => `http://127.0.0.1:${port}`;
+  const at = (port: number) => ({ "initial-advertise-peer-urls": url(port) });
+  const recorded = (dataDir: string, flags = {}) =>
+    served(
+      dataDir,
+      async ({ cluster }) => (await cluster.memberList()).members[0]!.peerURLs[0],
+      flags,
+    );
+  const first = newPath();
+  expect(await recorded(first)).toBe(url(0));
+  expect(await recorded(first, at(1))).toBe(url(1));
+  expect(await recorded(first, at(2)), "as after a member update").toBe(url(1));
+  expect(await recorded(first, { ...at(2), "force-new-cluster": "true" })).toBe(url(2));
+
+  await run(kvorumutl, ["snapshot", "save", file, "--data-dir", first]);
+  const named = [`--initial-advertise-peer-urls=${url(3)}`, `--initial-cluster=default=${url(3)}`];
+  for (const [words, flags, expected] of [
+    [[], at(4), 4],
+    [named, at(4), 4],
+    [named, {}, 3],
+  ] as const) {
+    const dataDir = newPath();
+    await run(kvorumutl, ["snapshot", "restore", file, "--data-dir", dataDir, ...words]);
+    expect(await recorded(dataDir, flags)).toBe(url(expected));
+  }
+}, 240_000);
+
 test.each([0, 2])(
   "the v2 index jumps too, after %i changes in the snapshot",
   async (changes) => {

@@ -16,6 +16,8 @@ export interface ReplicationOptions extends StoreSettings {
   readonly engine: Engine;
   readonly initialClusterToken: string;
   readonly advertisePeerUrls: readonly string[];
+  /** Whether the operator has named them with --initial-advertise-peer-urls. */
+  readonly arePeerUrlsGiven?: boolean;
   /** --join, sorted; absent: the member neither joins by itself nor admits others. */
   readonly joinUrls?: readonly string[] | undefined;
   /** For other members with https URLs. */

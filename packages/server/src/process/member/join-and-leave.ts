@@ -5,11 +5,8 @@ import { removeJoinNote } from "../../data-dir/join-note.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
 import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";
 import { callerFor } from "../../replication/membership/conf-changes.js";
-import {
-  awaitFounders,
-  type JoinParts,
-  promoteSelf,
-} from "../../replication/membership/join/finish-join.js";
+import { correctPeerUrls } from "../../replication/membership/correct-peer-urls.js";
+import { awaitFounders, promoteSelf } from "../../replication/membership/join/finish-join.js";
 import { Sponsor } from "../../replication/membership/join/sponsor.js";
 import { joinTiming } from "../../replication/membership/join/waiting.js";
 import type { MembershipParts } from "../../replication/membership/wire-membership.js";
@@ -32,6 +29,7 @@ export class JoinAndLeave {
   #note: MemberParts["joinNote"];
   /** Set from a call of `leave` on, unless it fails. */
   #onLeft: (() => void) | undefined;
+  #hasCheckedUrls = false;
 
   constructor(parts: MemberParts, wiring: Wiring) {
     const { options, joinNote } = parts;
@@ -39,7 +37,8 @@ export class JoinAndLeave {
     this.#wiring = wiring;
     this.#note = options.joinUrls && joinNote;
     const founderUrls = () => this.#note?.founderUrls ?? [];
-    const own = { member: options, founderUrls, signal: this.#stopping.signal };
+    const hasCheckedUrls = () => this.#hasCheckedUrls;
+    const own = { member: options, founderUrls, hasCheckedUrls, signal: this.#stopping.signal };
     this.sponsor = options.joinUrls && new Sponsor({ ...parts, ...wiring, ...own });
   }
 
@@ -55,7 +54,9 @@ export class JoinAndLeave {
   async finishJoin(publish: () => Promise<void>): Promise<void> {
     const { options, disk, cluster, joinNote } = this.#parts;
     const { signal } = this.#stopping;
-    const parts: JoinParts = { ...this.#wiring, member: options, cluster, signal };
+    const parts = { ...this.#wiring, member: options, cluster, signal };
+    await correctPeerUrls(parts);
+    this.#hasCheckedUrls = true;
     if (this.#note?.staysLearner === false) await promoteSelf(parts);
     await publish();
     await awaitFounders(parts, this.#note?.founderUrls ?? []);

@@ -69,6 +69,7 @@ function clusterOptions(config: Config, { logger, signal }: HostParts) {
     joinUrls: clustering.joinUrls.length > 0 ? hrefsOf(clustering.joinUrls) : undefined,
     forceNewCluster: member.forceNewCluster,
     advertisePeerUrls: hrefsOf(clustering.advertisePeerUrls),
+    arePeerUrlsGiven: clustering.arePeerUrlsGiven,
     advertiseClientUrls: hrefsOf(clustering.advertiseClientUrls),
     learnersMax: clustering.learnersMax,
     strictReconfigCheck: clustering.strictReconfigCheck,

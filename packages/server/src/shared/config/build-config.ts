@@ -90,6 +90,7 @@ function clusterParts(values: FlagValues, settled: Settled) {
     },
     clustering: {
       advertisePeerUrls: settled.advertisePeerUrls,
+      arePeerUrlsGiven: values.isGiven("initial-advertise-peer-urls"),
       advertiseClientUrls: settled.advertiseClientUrls,
       initialCluster: settled.initialCluster,
       joinUrls: values.urls("join"),

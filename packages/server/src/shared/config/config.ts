@@ -82,6 +82,8 @@ export interface ListenConfig {
 
 export interface ClusteringConfig {
   readonly advertisePeerUrls: readonly ListenUrl[];
+  /** False if `advertisePeerUrls` are the default, or follow from other flags. */
+  readonly arePeerUrlsGiven: boolean;
   readonly advertiseClientUrls: readonly ListenUrl[];
   /** "name=url,name=url"; see `parseInitialCluster`. Empty with discovery. Ignored once the member has a WAL. */
   readonly initialCluster: string;

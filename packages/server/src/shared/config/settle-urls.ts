@@ -12,7 +12,7 @@ export interface SettledUrls {
 }
 
 const DEFAULT_NAME = "default";
-const DEFAULT_PEER_URL = "http://localhost:2380";
+export const DEFAULT_PEER_URL = "http://localhost:2380";
 const DEFAULT_CLIENT_URL = "http://localhost:2379";
 const DEFAULT_INITIAL_CLUSTER = `${DEFAULT_NAME}=${DEFAULT_PEER_URL}`;
 

@@ -32,6 +32,8 @@ export interface SponsorOptions {
   readonly publishedInLog: ReadonlySet<MemberId>;
   /** Pending from a restore until the restored members have elected a leader. */
   readonly jump: { readonly isPending: boolean };
+  /** False until `correctPeerUrls` has run. A joiner might not reach this member before that. */
+  readonly hasCheckedUrls: () => boolean;
   /** Those of this member's note, until it serves. */
   readonly founderUrls: () => readonly string[];
   /** Aborted with an ApiError when this member stops. */
@@ -94,6 +96,7 @@ export class Sponsor implements PeerSponsor {
     if (jump.isPending) return unavailable(JUMP_PENDING);
     const secondVoter = this.#awaitedSecondVoter();
     if (secondVoter === undefined && !(await this.#reachesQuorum())) return unavailable(NO_QUORUM);
+    if (!this.#options.hasCheckedUrls()) return queued(`${member.name} is still starting`);
     // The response to an earlier request of the same process was lost.
     if (cluster.member(joiner.id) !== undefined) return this.#admitted(joiner.id);
     if (cluster.isRemoved(joiner.id)) return refused("it was removed meanwhile; start it again");
@@ -217,7 +220,7 @@ export class Sponsor implements PeerSponsor {
   }
 
   async #addLearner(joiner: joinpb.JoinRequest, old: ClusterMember | undefined): Promise<void> {
-    const { member, cluster, consensus, membership, opened, propose } = this.#options;
+    const { member, consensus, membership, opened, propose } = this.#options;
     const caller = callerFor(member.clock, consensus.requestTimeoutMs);
     if (old !== undefined) {
       const fields = { name: old.name, "member-id": hexId(old.id) };
@@ -227,10 +230,6 @@ export class Sponsor implements PeerSponsor {
         if (alarm.memberID === old.id) await propose({ alarm: { ...alarm, action: DEACTIVATE } });
       await membership.remove(old.id, caller);
     }
-    // A sole member has not needed its peer URLs so far, and may have begun with the default ones.
-    const [sole, ...others] = cluster.members();
-    if (others.length === 0 && sole!.peerUrls.join() !== member.advertisePeerUrls.join())
-      await membership.update(sole!.id, member.advertisePeerUrls, caller);
     const { id, peerUrls } = joiner;
     await membership.add({ id, peerUrls, name: admittedName(joiner), isLearner: true }, caller);
   }
