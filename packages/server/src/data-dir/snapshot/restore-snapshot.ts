@@ -182,7 +182,7 @@ async function compactRevisionOf(file: File): Promise<number> {
 }
 
 /** An empty record at the new revision, and a compaction that is to run up to it. */
-function bumpPuts(revision: number): Put[] {
+export function bumpPuts(revision: number): Put[] {
   requireCountable(revision);
   const key = encodeRevisionKey(revision, 0);
   return [
