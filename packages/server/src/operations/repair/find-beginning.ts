@@ -49,7 +49,8 @@ export async function findBeginning(
 ): Promise<Beginning | undefined> {
   if (origin === undefined || store.revision > origin.revision) return undefined;
   const chooseStart = () => ({ index: 0, term: 0 });
-  const { snapshots, entries } = await summarizeWal(context, { applied: 0, chooseStart });
+  const { snapshots, entries, damage } = await summarizeWal(context, { applied: 0, chooseStart });
+  if (damage?.code === "IO") throw damage;
   const restored = snapshots.findLast(({ term }) => term === FOUNDING_TERM);
   if (restored === undefined && isDeepStrictEqual(origin, EMPTY_ORIGIN)) return undefined;
   // If the WAL has lost its beginning, the founders are unknown, but there was at least one.

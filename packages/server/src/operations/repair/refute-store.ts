@@ -15,6 +15,7 @@ import {
 import { EntryType } from "@kvorum/raft";
 import { compareHistories } from "../../data-dir/history/compare-histories.js";
 import { type History, HistoryBuilder } from "../../data-dir/history/history.js";
+import type { WalLocation } from "../../data-dir/judge/wal-summary.js";
 import type { Position } from "../../data-dir/position.js";
 import { EntryReader } from "../../data-dir/wal/entry-reader.js";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
@@ -30,6 +31,8 @@ export interface UnprovenStore extends Pick<View, "scan"> {
   readonly newestPut: Uint8Array | undefined;
 }
 
+type WalReading = WalLocation & Pick<SourceContext, "signal">;
+
 /** What a member knows of its history. */
 export interface Witnesses {
   /** Undefined if it is corrupt or missing. */
@@ -43,7 +46,7 @@ export interface Witnesses {
  * @returns the fact that shows that the store is of another history; undefined if there is none
  */
 export async function refuteStore(
-  context: SourceContext,
+  context: WalReading,
   store: UnprovenStore & { readonly position: Position | undefined },
   { wal, recorded }: Witnesses,
 ): Promise<string | undefined> {
@@ -64,8 +67,10 @@ export async function refuteStore(
     const found = compareHistories(theirs, { name: "the member", history });
     if (found.kind === "other") return found.difference;
   }
-  if (wal === undefined || store.newestPut === undefined || position.index > wal.lastIndex)
-    return undefined;
+  if (wal === undefined || store.newestPut === undefined) return undefined;
+  // A store beyond the WAL, or beside its uncommitted tail, has entries that the WAL lacks.
+  const isCommitted = position.index <= Math.min(wal.hardState.commit, wal.lastIndex);
+  if (!isCommitted && wal.termAt(position.index) !== position.term) return undefined;
   // A revision after a known one was written by an entry after that one's index.
   const put = new KeyValueReader().read(store.newestPut);
   const since = known.findLast((each) => each.revision < put.modRevision);
@@ -77,12 +82,13 @@ export async function refuteStore(
 
 /** Reads all revisions of a store. */
 export async function readUnproven(view: Pick<View, "scan">): Promise<UnprovenStore> {
+  // The record that raises a revision has no key.
+  const hasKey = (record: Uint8Array) => new KeyValueReader().read(record).key().length > 0;
   let revision = 1;
   let newestPut: Uint8Array | undefined;
   for await (const { keys, values } of view.scan("key")) {
     revision = revisionKeyMain(keys.at(-1)!);
-    // The record that raises a revision is empty.
-    const at = keys.findLastIndex((key, i) => !isTombstoneKey(key) && values[i]!.length > 0);
+    const at = keys.findLastIndex((key, i) => !isTombstoneKey(key) && hasKey(values[i]!));
     if (at !== -1) newestPut = Uint8Array.from(values[at]!);
   }
   for await (const { keys, values } of view.scan("meta")) {
@@ -112,7 +118,7 @@ function contradicts(theirs: KnownRevision, ours: KnownRevision): boolean {
 
 /** Whether one of the entries has a put that can have written the record. */
 async function isLogged(
-  { fs, dataDir, wal, signal }: SourceContext & { readonly wal: MemberWal },
+  { fs, dataDir, wal, signal }: WalReading & { readonly wal: MemberWal },
   record: KeyValueReader,
   range: Readonly<Record<"first" | "last", LogIndex>>,
 ): Promise<boolean> {
