@@ -1,8 +1,9 @@
 import { decodeProposal, etcdserverpb } from "@kvorum/api";
 import { type Entry, EntryType, MessageType } from "@kvorum/raft";
-import { expect } from "vitest";
+import { expect, test } from "vitest";
 import { putOf } from "./cluster/clients.js";
 import { restore, snapshotOf } from "./cluster/former-cluster.js";
+import type { Machine } from "./cluster/machine.js";
 import { describeSeeds } from "./cluster/seeds.js";
 import { SimulatedCluster } from "./cluster/simulated-cluster.js";
 import { World } from "./cluster/world.js";
@@ -22,6 +23,30 @@ describeSeeds({
   run: runRestores,
   replayed: { path: "proposed again", sizes: [] },
   paths: ["proposed again", "crashed with the entry", "empty founder"],
+});
+
+test("a restored member admits no joiner before its jump", async () => {
+  const world = new World(1);
+  const source = new SimulatedCluster(world, { size: 1, hasDamage: false });
+  await untilAllServe(world, source);
+  const { snapshot } = await write(world, source);
+  const cluster = new SimulatedCluster(world, { size: 2, hasDamage: false, hasJoin: true });
+  const [first, second] = cluster.machines as [Machine, Machine];
+  const initialCluster = cluster.machines.map(({ url }) => `${url}=${url}`).join(",");
+  const restoreAt = ({ node, url }: Machine) =>
+    world.finish(node.restore(snapshot, { url, initialCluster, jumps: true }));
+  let logged = "";
+  cluster.events.on("log", (machine, _, fields) => {
+    if (machine === second) logged += Object.values(fields).join();
+  });
+  await restoreAt(first);
+  for (const machine of cluster.machines) machine.start();
+  await world.run(20_000);
+  expect([first.serving, second.member]).toEqual([undefined, undefined]);
+  expect(logged).toContain("Restore the others from the same snapshot");
+  second.wipe();
+  await restoreAt(second);
+  await untilAllServe(world, cluster);
 });
 
 async function runRestores(seed: number, { trace }: { trace?: string[] | undefined }) {
