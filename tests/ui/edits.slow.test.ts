@@ -402,3 +402,80 @@ inBrowser("a conflict and the form both show a lease that the key has got meanwh
   await button("Keep editing").press("Enter");
   await expect.poll(paneText).toMatch(/keeps its lease 0*abc/);
 });
+
+const marks = () => page.locator(":has(> .unsaved)").allInnerTexts();
+const go = (name: string) => page.getByRole("link", { name, exact: true }).click();
+
+inBrowser("an unsaved edit is marked wherever its key or its folder is listed", async () => {
+  await put(cluster, "marked/key", "first");
+  await newTab();
+  await cluster.open(page, "/keys/marked/key");
+  await button("Edit").click();
+  await editor().waitFor();
+  expect(await marks()).toEqual([]);
+  await type("mine");
+  await row("other").click();
+  const marked = (...names: string[]) => names.map((name) => expect.stringContaining(name));
+  await expect.poll(marks).toEqual(marked("Keys", "marked/", "key"));
+  await page.getByRole("searchbox").fill("arked");
+  await page.keyboard.press("Enter");
+  await expect.poll(marks).toEqual(marked("Keys", "marked/key"));
+  await go("marked/key");
+  await button("Save").click();
+  await expect.poll(marks).toEqual([]);
+  await button("New key").click();
+  await keyField().fill("only a name");
+  await expect.poll(marks).toEqual(marked("Keys", "New key"));
+});
+
+inBrowser("a conflict is reported to who has opened the next key", async () => {
+  await openAt("raced");
+  await button("Edit").click();
+  await type("mine");
+  await put(cluster, "raced", "theirs");
+  const release = await hold("kv/txn");
+  await button("Save").click();
+  await row("other").click();
+  await page.getByText("another value").waitFor();
+  release();
+  await expect
+    .poll(() => page.getByRole("alert").allInnerTexts())
+    .toEqual([expect.stringMatching(/Save failed.*raced/)]);
+  await page.getByRole("alert").getByRole("button").click();
+  await button("Overwrite with mine").click();
+  await page.getByText("Saved.", { exact: true }).waitFor();
+  expect(await page.getByRole("alert").count()).toBe(0);
+});
+
+inBrowser("a new key's failed save is reported on another screen, and leads back", async () => {
+  await openAt("before");
+  await button("New key").click();
+  await type("mine");
+  await keyField().fill("<b>lost</b>");
+  const release = await hold("kv/txn");
+  await button("Save").click();
+  await go("Leases");
+  await page.locator(".pane").waitFor({ state: "detached" });
+  release("abort");
+  await expect
+    .poll(() => page.getByRole("alert").allInnerTexts())
+    .toEqual([expect.stringContaining("<b>lost</b>")]);
+  await page.getByRole("alert").getByRole("button").click();
+  expect(await editor().innerText()).toBe("mine");
+});
+
+inBrowser("a failed delete is reported to who has opened the next key", async () => {
+  await openAt("stays");
+  await button("Delete …").click();
+  await put(cluster, "stays", "theirs");
+  const release = await hold("kv/txn");
+  await button("Delete").click();
+  await row("other").click();
+  await page.getByText("another value").waitFor();
+  release();
+  await expect
+    .poll(() => page.getByRole("alert").allInnerTexts())
+    .toEqual([expect.stringMatching(/Delete failed.*stays/)]);
+  await button("Dismiss").click();
+  await page.getByRole("alert").waitFor({ state: "detached" });
+});

@@ -116,8 +116,10 @@ describe("the next user of a tab", () => {
     await page.evaluate(`location.hash = "${SECRET_KEY}"`);
     await page.getByText("secret-draft").waitFor();
 
-    if (cause === "a sign-out") await button(page, "Sign out").click();
-    else await cluster.expireRoot();
+    if (cause === "a sign-out") {
+      await button(page, "Sign out").click();
+      await button(page, "Discard and sign out").click();
+    } else await cluster.expireRoot();
     await page.getByRole("dialog").waitFor();
     expect(await page.innerText("body")).not.toContain("secret");
     expect(await page.evaluate("sessionStorage.length")).toBe(0);
@@ -225,6 +227,44 @@ describe("the next user of a tab", () => {
     await real.put("/vault/later", "secret-of-later");
     await expectNoSecrets(page);
   });
+});
+
+inBrowser("a sign-out asks about unsaved edits, and a lock hides their keys", async () => {
+  const { page } = await newTab();
+  await page.goto(cluster.url + SECRET_KEY);
+  await signIn(page, "root");
+  await edit(page, "secret-draft");
+  await page.route("**/v3/kv/txn", (route) => route.abort());
+  await button(page, "Save").click();
+  await page.locator(".draft .failure").waitFor();
+  await go(page, "Leases");
+  await button(page, "Sign out").click();
+  const question = page.getByRole("alertdialog");
+  await expect
+    .poll(() => question.allInnerTexts())
+    .toEqual([expect.stringContaining("/vault/secret-name")]);
+  await page.keyboard.press("Escape");
+  await question.waitFor({ state: "detached" });
+  await button(page, "Sign out").click();
+  await question.waitFor();
+  await cluster.expireRoot();
+  await page.getByText("The session has expired").first().waitFor();
+  expect(await page.innerText("body")).not.toContain("secret");
+  await signIn(page, "root");
+  await question.getByRole("button", { name: "/vault/secret-name" }).click();
+  await page.getByText("secret-draft").waitFor();
+});
+
+inBrowser("the first sign-in says that it discards the edits made without one", async () => {
+  const open = await startKvorum("memory", { args });
+  onTestFinished(() => open.stop());
+  const { page } = await newTab();
+  await page.goto(`http://${open.endpoint}/ui/`);
+  await button(page, "New key").click();
+  await page.getByRole("textbox", { name: "Key", exact: true }).fill("mine");
+  await withUsers(open);
+  await button(page, "Save").click();
+  expect(await page.getByRole("dialog").innerText()).toContain("discards your unsaved");
 });
 
 inBrowser.each(["a member", "kvorumctl ui"])(

@@ -11,6 +11,7 @@ import { Store } from "./api/store.js";
 import { UserActivity } from "./api/user-activity.js";
 import { MemberTasks } from "./cluster/member-tasks.js";
 import type { HostResponse } from "./host-api.js";
+import type { UnsavedEdit } from "./keys/drafts.js";
 import { KeysState } from "./keys/keys-state.js";
 import { hasLease } from "./leases/leases.js";
 import { LiveState } from "./live/live-state.js";
@@ -78,6 +79,11 @@ export class Shell {
     this.tasks = new MemberTasks(this.clock, this.gateway);
   }
 
+  /** Whether the end of the session would lose an edit or interrupt a revert. */
+  get hasUnfinishedWork(): boolean {
+    return this.keys.drafts.unsaved.value.length > 0 || this.revert.isWriting;
+  }
+
   /** Asks who serves the console, and in whose name. */
   async meetHost(): Promise<HostResponse> {
     const host = await this.gateway.host<HostResponse>("host");
@@ -91,6 +97,24 @@ export class Shell {
 
   go(place: Place): void {
     window.location.hash = fragmentOfPlace(place);
+  }
+
+  /** Shows the form of an unsaved edit, from any screen. */
+  openEdit({ key }: UnsavedEdit): void {
+    const { keys, place } = this;
+    // An edit is shown only beside the newest revision.
+    if (key !== undefined && keys.atRevision.peek() !== 0) {
+      keys.revision.value = "";
+      void keys.refreshList();
+    }
+    const choosePane = () => {
+      keys.drafts.isCreating.value = key === undefined;
+    };
+    choosePane();
+    if (place.peek().screen === "keys" && place.peek().key === key) return;
+    // Each change of the place closes the form of a new key.
+    window.addEventListener("hashchange", choosePane, { once: true, signal: this.session.ended });
+    this.go({ screen: "keys", key });
   }
 
   async #knownHost(): Promise<HostResponse> {

@@ -1,10 +1,13 @@
+import { useSignal } from "@preact/signals";
 import { useCallback, useEffect } from "preact/hooks";
 import { SignIn } from "./access/sign-in.js";
+import { SignOutQuestion } from "./access/sign-out.js";
 import { UsersScreen } from "./access/users-screen.js";
 import { AlarmBanner } from "./cluster/alarms.js";
 import { ClusterScreen } from "./cluster/cluster-screen.js";
 import type { SummaryResponse } from "./host-api.js";
 import { KeysScreen } from "./keys/keys-screen.js";
+import { FailedWrites, UNSAVED, UnsavedMark } from "./keys/unsaved.js";
 import { LeasesScreen } from "./leases/leases-screen.js";
 import { LiveScreen } from "./live/live-screen.js";
 import { integerText } from "./parts/number-text.js";
@@ -30,19 +33,25 @@ const TITLES: Readonly<Record<ScreenName, string>> = {
 
 /** The frame around all views. */
 export function WebConsole() {
-  const { place, keys, live, revert, session } = useShell();
+  const shell = useShell();
+  const { place, session } = shell;
+  const isSigningOut = useSignal(false);
   const { screen } = place.value;
   const summary = useSummary();
   useEffect(() => {
     const keep = (event: BeforeUnloadEvent) => {
-      if (keys.drafts.hasChanges.peek() || revert.isWriting) event.preventDefault();
+      if (shell.hasUnfinishedWork) event.preventDefault();
     };
     window.addEventListener("beforeunload", keep);
     return () => window.removeEventListener("beforeunload", keep);
-  }, [keys, revert]);
+  }, [shell]);
   useEffect(() => {
     document.title = `${TITLES[screen]} · Kvorum`;
   }, [screen]);
+  const signOut = () => {
+    if (shell.hasUnfinishedWork) isSigningOut.value = true;
+    else session.signOut();
+  };
   return (
     <>
       <header class="bar">
@@ -50,32 +59,49 @@ export function WebConsole() {
           <Mark />
           Kvorum
         </a>
-        <nav aria-label="Pages">
-          {(Object.keys(TITLES) as ScreenName[]).map((name) => (
-            <a
-              key={name}
-              href={fragmentOfPlace({
-                screen: name,
-                key: (name === "live" && live.watched.value) || undefined,
-              })}
-              aria-current={name === screen ? "page" : undefined}
-            >
-              {TITLES[name]}
-            </a>
-          ))}
-        </nav>
-        <Connection revision={summary.isOld ? undefined : summary.value?.revision} />
+        <Navigation screen={screen} />
+        <Connection
+          revision={summary.isOld ? undefined : summary.value?.revision}
+          onSignOut={signOut}
+        />
       </header>
       <div>
         <ContactWarning summary={summary} />
         {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
         <AlarmBanner alarms={screen === "cluster" ? [] : (summary.value?.alarms ?? [])} />
+        {session.isLocked ? null : <FailedWrites />}
+        {session.isLocked || !isSigningOut.value ? null : (
+          <SignOutQuestion onCancel={() => (isSigningOut.value = false)} />
+        )}
       </div>
       <main class={session.isLocked ? "locked" : undefined}>
         <ScreenBody screen={screen} />
       </main>
       <SignIn />
     </>
+  );
+}
+
+function Navigation({ screen }: { readonly screen: ScreenName }) {
+  const { keys, live } = useShell();
+  const marked = keys.drafts.unsaved.value.length > 0 ? "keys" : undefined;
+  return (
+    <nav aria-label="Pages">
+      {(Object.keys(TITLES) as ScreenName[]).map((name) => (
+        <a
+          key={name}
+          href={fragmentOfPlace({
+            screen: name,
+            key: (name === "live" && live.watched.value) || undefined,
+          })}
+          aria-current={name === screen ? "page" : undefined}
+          aria-description={name === marked ? UNSAVED : undefined}
+        >
+          {TITLES[name]}
+          {name === marked ? <UnsavedMark /> : null}
+        </a>
+      ))}
+    </nav>
   );
 }
 
@@ -120,7 +146,13 @@ function ContactWarning({ summary }: { readonly summary: Result<SummaryResponse>
 }
 
 /** What the console is connected to, and who is signed in. */
-function Connection({ revision }: { readonly revision: number | undefined }) {
+function Connection({
+  revision,
+  onSignOut,
+}: {
+  revision: number | undefined;
+  onSignOut: () => void;
+}) {
   const { host, session, userName, activity } = useShell();
   const user = userName.value;
   const isAuthEnabled = host.value?.isAuthEnabled === true;
@@ -133,7 +165,7 @@ function Connection({ revision }: { readonly revision: number | undefined }) {
       )}
       {user === undefined ? null : <span>{user}</span>}
       {session.token.value !== undefined ? (
-        <button type="button" class="plain" onClick={() => session.signOut()}>
+        <button type="button" class="plain" onClick={onSignOut}>
           Sign out
         </button>
       ) : isAuthEnabled ? (

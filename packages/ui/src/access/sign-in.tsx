@@ -53,6 +53,9 @@ export function SignIn() {
             ? `The session has expired. Sign in as ${nameText(session.user ?? "")} to continue. Cancelling, or signing in as another user, discards unsaved changes.`
             : "This cluster requires authentication."}
         </p>
+        {!isAsked || session.isLocked || !shell.hasUnfinishedWork ? null : (
+          <p class="warning">Signing in discards your unsaved edits. To copy them first, cancel.</p>
+        )}
         <label class="field">
           <span>User</span>
           <input name="name" required autocomplete="username" spellcheck={false} />

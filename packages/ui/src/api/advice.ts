@@ -155,3 +155,9 @@ export function adviceFor({ code, message }: CallError): Advice {
   const sentence = `${plain.slice(0, 1).toUpperCase()}${plain.slice(1)}.`;
   return BY_CODE[code] ?? { what: sentence, remedy: "Correct the request, then try again." };
 }
+
+/** What happened and what to do, in one line. */
+export function failureText(error: CallError): string {
+  const { what, remedy } = adviceFor(error);
+  return `${what} ${remedy}`;
+}

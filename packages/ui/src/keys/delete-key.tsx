@@ -1,4 +1,5 @@
 import { useSignal } from "@preact/signals";
+import { failureText } from "../api/advice.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { KeyValue } from "../api/store.js";
 import { Failure } from "../parts/failure.js";
@@ -15,7 +16,7 @@ export interface DeleteKeyProps {
 
 /** Asks for confirmation before deleting, and again if the key has changed meanwhile. */
 export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
-  const { writes } = useShell();
+  const { writes, keys } = useShell();
   const seen = useSignal(kv);
   const error = useSignal<CallError | undefined>(undefined);
   const isDeleting = useSignal(false);
@@ -25,15 +26,21 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
     if (isDeleting.peek()) return;
     isDeleting.value = true;
     error.value = undefined;
+    let why: string | undefined;
     try {
       const result = await writes.delete(seen.peek());
       if (result.isDone || result.current === undefined) onDone();
-      else seen.value = result.current;
+      else {
+        seen.value = result.current;
+        why = "Somebody changed this key meanwhile.";
+      }
     } catch (cause) {
       error.value = callErrorOf(cause);
-    } finally {
-      isDeleting.value = false;
+      why = failureText(error.value);
     }
+    isDeleting.value = false;
+    if (why === undefined || keep.current?.isConnected) return;
+    keys.failedDeletes.value = [...keys.failedDeletes.peek(), { key: kv.key, why }];
   };
   return (
     <div class="conflict" ref={keepFocusInPane} role="alertdialog" aria-label="Delete this key">

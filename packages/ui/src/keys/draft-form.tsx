@@ -28,6 +28,7 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
   const round = useSignal(0);
   // Once saved, a new key leaves this form, and what was typed meanwhile would be lost.
   const isReadOnly = isSaving.value && seen === undefined;
+  useLayoutEffect(() => draft.show(), [draft]);
   const format = () => {
     const pieces = jsonPieces(text.peek());
     if (pieces === undefined) return;

@@ -26,6 +26,8 @@ export class Draft {
   /** Bytes that are no text are written as hexadecimal digits. */
   readonly isHex: boolean;
   readonly isSaving = signal(false);
+  /** Whether its form is on show, which then reports a failed save. */
+  readonly isShown = signal(false);
   readonly error = signal<CallError | undefined>(undefined);
   /** What the key is now, as somebody else has left it; "deleted". Undefined: no conflict. */
   readonly conflict = signal<KeyValue | "deleted" | undefined>(undefined);
@@ -62,11 +64,12 @@ export class Draft {
     this.text.value = textOfValue(value);
   }
 
-  /** Whether anything was typed into any field, or a save is under way. */
-  get isBegun(): boolean {
+  /** Whether anything was typed into any field, or a save is in flight or has failed. */
+  readonly isBegun = computed(() => {
     const hasFields = this.name.value !== this.#firstName || this.ttlSeconds.value !== "";
-    return hasFields || this.isChanged.value || this.isSaving.value;
-  }
+    const hasFailed = (this.conflict.value ?? this.error.value) !== undefined;
+    return hasFields || this.isChanged.value || this.isSaving.value || hasFailed;
+  });
 
   get key(): Bytes {
     return this.#seen.peek()?.key ?? bytesOfKeyText(this.name.peek());
@@ -128,6 +131,14 @@ export class Draft {
     } finally {
       this.isSaving.value = false;
     }
+  }
+
+  /** Says that its form is on show. @returns the function that says that it has gone */
+  show(): () => void {
+    this.isShown.value = true;
+    return () => {
+      this.isShown.value = false;
+    };
   }
 
   /** After a conflict. A new key stays one, and may get another name. */

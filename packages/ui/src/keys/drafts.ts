@@ -4,6 +4,12 @@ import type { GuardedWrites } from "../api/guarded-writes.js";
 import type { KeyValue } from "../api/store.js";
 import { Draft, type FormerLease } from "./draft.js";
 
+export interface UnsavedEdit {
+  /** The key whose pane has the form; undefined for the form of a new key. */
+  readonly key: Bytes | undefined;
+  readonly draft: Draft;
+}
+
 /** All unsaved edits, by key, and at most one draft of a new key. */
 export class Drafts {
   readonly #writes: GuardedWrites;
@@ -11,9 +17,11 @@ export class Drafts {
   readonly created = signal<Draft | undefined>(undefined);
   /** Whether the form of the new key is on show. Its draft is kept while it is not. */
   readonly isCreating = signal(false);
-  /** Whether closing the tab would lose something. */
-  readonly hasChanges = computed(() =>
-    [...this.#byKey.value.values(), this.created.value].some((draft) => draft?.isChanged.value),
+  /** The edits that closing the tab would lose. */
+  readonly unsaved = computed((): readonly UnsavedEdit[] =>
+    [...this.#byKey.value, [undefined, this.created.value] as const].flatMap(([key, draft]) =>
+      draft?.isBegun.value ? [{ key, draft }] : [],
+    ),
   );
 
   constructor(writes: GuardedWrites) {
@@ -40,7 +48,8 @@ export class Drafts {
 
   /** Goes on with the new key that was begun, if there is one. */
   create(prefix: Bytes): void {
-    if (!this.created.peek()?.isBegun) this.created.value = new Draft(this.#writes, prefix, "");
+    if (!this.created.peek()?.isBegun.value)
+      this.created.value = new Draft(this.#writes, prefix, "");
     this.isCreating.value = true;
   }
 

@@ -143,7 +143,7 @@ function Missing(props: { name: Bytes; revision: number; seen: KeyValue | undefi
       <div class="tools missing">
         <p>{props.revision === 0 ? "There is no such key." : "There was no such key then."}</p>
         <button type="button" onClick={() => drafts.create(props.name)}>
-          {drafts.created.value?.isBegun ? "Resume editing your new key" : "Create it"}
+          {drafts.created.value?.isBegun.value ? "Resume editing your new key" : "Create it"}
         </button>
       </div>
       {outcome}

@@ -45,6 +45,8 @@ export class KeysState {
   /** Whether another tree is about to take its place. */
   readonly isReading = signal(false);
   readonly drafts: Drafts;
+  /** Deletes that failed after their question had gone, until the user dismisses them. */
+  readonly failedDeletes = signal<readonly { readonly key: Bytes; readonly why: string }[]>([]);
   readonly sizes: TreeSizes;
   /** The search by part of a key, while its results are shown in place of the tree. */
   readonly partSearch = signal<KeySearch | undefined>(undefined);

@@ -3,6 +3,7 @@ import { keyText } from "../api/key-text.js";
 import { IntegerField } from "../parts/text-field.js";
 import { useShell } from "../shell.js";
 import type { KeysState } from "./keys-state.js";
+import { UNSAVED, UnsavedMark } from "./unsaved.js";
 
 const SEPARATORS = ["/", ".", ":", "-", "_", "|"];
 
@@ -13,6 +14,7 @@ export function TreeBar(props: {
   readonly onCreate: () => void;
 }) {
   const { keys } = props;
+  const isBegun = keys.drafts.created.value?.isBegun.value;
   return (
     <search>
       <form
@@ -41,8 +43,13 @@ export function TreeBar(props: {
             void keys.searchAnywhere();
           }}
         />
-        <button type="button" onClick={props.onCreate}>
+        <button
+          type="button"
+          aria-description={isBegun ? UNSAVED : undefined}
+          onClick={props.onCreate}
+        >
           New key
+          {isBegun ? <UnsavedMark /> : null}
         </button>
         <SeparatorField keys={keys} />
         <IntegerField

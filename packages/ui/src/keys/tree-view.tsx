@@ -5,8 +5,10 @@ import type { PrefixUsage } from "../api/diagnostics.js";
 import { Failure } from "../parts/failure.js";
 import { lineAfterKey } from "../parts/list-keyboard.js";
 import { bytesText, integerText } from "../parts/number-text.js";
+import { useShell } from "../shell.js";
 import type { TreeSizes } from "../usage/tree-sizes.js";
 import { type KeyTree, PAGE_ENTRIES, type Row } from "./key-tree.js";
+import { UNSAVED, UnsavedMark } from "./unsaved.js";
 
 export interface TreeViewProps {
   readonly tree: KeyTree;
@@ -124,13 +126,17 @@ function TreeRow({ row, usage, isActive, isChosen, onAct }: TreeRowProps) {
   const size =
     usage &&
     `${bytesText(usage.liveBytes)} with names and metadata, and ${bytesText(usage.historyBytes)} of history`;
+  const { unsaved } = useShell().keys.drafts;
+  const isUnsaved = unsaved.value.some(({ key }) =>
+    row.kind === "folder" ? key?.startsWith(row.prefix) : row.kind === "key" && row.key === key,
+  );
   return (
     <div
       role="treeitem"
       class={`row ${row.kind}`}
       style={{ "--depth": row.depth - 1 }}
       tabIndex={isActive ? 0 : -1}
-      aria-description={size}
+      aria-description={isUnsaved ? UNSAVED : size}
       aria-level={row.depth}
       aria-posinset={row.position}
       aria-setsize={-1}
@@ -140,6 +146,7 @@ function TreeRow({ row, usage, isActive, isChosen, onAct }: TreeRowProps) {
       onKeyDown={undefined}
     >
       <RowContent row={row} />
+      {isUnsaved ? <UnsavedMark /> : null}
       {usage === undefined ? null : (
         <span class="size" title={size} aria-hidden="true">
           {bytesText(usage.liveBytes)}

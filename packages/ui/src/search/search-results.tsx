@@ -1,10 +1,12 @@
 import { useSignal } from "@preact/signals";
 import type { Bytes } from "../api/bytes.js";
 import { keyText } from "../api/key-text.js";
+import { UNSAVED, UnsavedMark } from "../keys/unsaved.js";
 import { Failure } from "../parts/failure.js";
 import { lineAfterKey } from "../parts/list-keyboard.js";
 import { countText, integerText } from "../parts/number-text.js";
 import { fragmentOfPlace } from "../place.js";
+import { useShell } from "../shell.js";
 import type { KeySearch } from "./key-search.js";
 
 /** The keys that a search has found, in place of the tree, and like it one tab stop. */
@@ -15,6 +17,7 @@ export function SearchResults(props: {
   const { search, chosen } = props;
   const state = search.state.value;
   const matches = search.matches.value;
+  const unsaved = new Set(useShell().keys.drafts.unsaved.value.map(({ key }) => key));
   const isRunning = state === "running";
   const focused = useSignal(chosen);
   const tabStop = Math.max(0, matches.indexOf(focused.value ?? ""));
@@ -46,11 +49,13 @@ export function SearchResults(props: {
               class="key-name"
               href={fragmentOfPlace({ screen: "keys", key })}
               aria-current={key === chosen || undefined}
+              aria-description={unsaved.has(key) ? UNSAVED : undefined}
               tabIndex={i === tabStop ? 0 : -1}
               onFocus={() => (focused.value = key)}
               onKeyDown={(event) => onKeyDown(event, i)}
             >
               {keyText(key)}
+              {unsaved.has(key) ? <UnsavedMark /> : null}
             </a>
           </li>
         ))}
