@@ -3,6 +3,13 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { draft } from "./state.mjs";
 
+/** The source of packages/ui/src/gen/kubernetes-schema.ts, which is no package of npm. */
+const KUBERNETES = `k8s.io/api and k8s.io/apimachinery (Apache-2.0)
+
+The web console's names of fields are generated from the .proto files of these Go modules.
+Copyright The Kubernetes Authors. The text of the licence is that of Kvorum's file LICENSE.
+`;
+
 /** @param output the bundler's, which names the modules of each file */
 export function writeLicences(output) {
   const folders = new Set();
@@ -12,7 +19,7 @@ export function writeLicences(output) {
       if (folder !== undefined) folders.add(folder.replace(/^\0/, ""));
     }
   }
-  const texts = [...folders].map(licenceOf).sort();
+  const texts = [...[...folders].map(licenceOf).sort(), KUBERNETES];
   writeFileSync(join(draft, "LICENCES.txt"), texts.join(`\n${"-".repeat(80)}\n\n`));
 }
 

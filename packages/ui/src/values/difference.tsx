@@ -1,6 +1,8 @@
 import { useMemo } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
-import { lineChanges } from "./line-changes.js";
+import { isKubernetesProtobuf } from "./kubernetes-object.js";
+import { type ChangedLine, lineChanges } from "./line-changes.js";
+import { useKubernetesSchema } from "./use-kubernetes-schema.js";
 import { comparableText } from "./value-format.js";
 
 const SIGNS = { same: " ", added: "+", removed: "−", skipped: "⋯" } as const;
@@ -8,14 +10,44 @@ const SAID = { same: "", added: "added: ", removed: "removed: ", skipped: "" } a
 
 /** What changed from one value to another, by lines. */
 export function Difference({ before, after }: { readonly before: Bytes; readonly after: Bytes }) {
-  const lines = useMemo(
-    () => lineChanges(comparableText(before), comparableText(after)),
-    [before, after],
-  );
+  const isNeeded = isKubernetesProtobuf(before) || isKubernetesProtobuf(after);
+  const [schema, warning] = useKubernetesSchema({ isNeeded });
+  const changes = useMemo(() => {
+    if (schema === undefined) return undefined;
+    const [old, now] = [comparableText(before, schema), comparableText(after, schema)];
+    const managed = lineChanges(
+      { ...old, text: old.managedFields },
+      { ...now, text: now.managedFields },
+    );
+    return { lines: lineChanges(old, now), managed };
+  }, [before, after, schema]);
   if (before === after) return <p class="quiet">The value is the same.</p>;
-  if (lines.every(({ kind }) => kind === "same" || kind === "skipped")) {
+  if (changes === undefined) return <p class="quiet">Reading …</p>;
+  const { lines, managed } = changes;
+  if (!hasChange(lines) && !hasChange(managed)) {
     return <p class="quiet">Only whitespace or formatting differs.</p>;
   }
+  return (
+    <>
+      {warning}
+      {hasChange(lines) ? <Lines lines={lines} /> : null}
+      {hasChange(managed) ? (
+        <details class="managed">
+          <summary>
+            {hasChange(lines) ? "managedFields changed too" : "Only managedFields changed"}
+          </summary>
+          <Lines lines={managed} />
+        </details>
+      ) : null}
+    </>
+  );
+}
+
+function hasChange(lines: readonly ChangedLine[]): boolean {
+  return lines.some(({ kind }) => kind === "added" || kind === "removed");
+}
+
+function Lines({ lines }: { readonly lines: readonly ChangedLine[] }) {
   return (
     <pre class="text difference">
       {lines.map(({ kind, text }, i) => (

@@ -1,7 +1,5 @@
 import { type Bytes, textOf } from "../api/bytes.js";
-import { KUBERNETES_OBJECT } from "./kubernetes-schema.js";
 import { type ProtobufField, protobufFields } from "./protobuf-fields.js";
-import { protobufOutline } from "./protobuf-outline.js";
 
 /** The metadata that every Kubernetes object has. */
 export interface KubernetesObject {
@@ -11,8 +9,8 @@ export interface KubernetesObject {
   readonly namespace: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** All fields of an object in protobuf, as lines of text. Undefined for one in JSON. */
-  readonly outline: string | undefined;
+  /** The encoded message of its kind. Undefined for an object in JSON. */
+  readonly protobuf: Bytes | undefined;
 }
 
 /** Stands before each object that Kubernetes stores as protobuf. */
@@ -29,9 +27,13 @@ const MAGIC = "k8s\0";
  * Source: https://kubernetes.io/docs/reference/using-api/api-concepts/#protobuf-encoding
  */
 export function kubernetesObjectOf(value: Bytes): KubernetesObject | undefined {
-  if (value.startsWith(MAGIC)) return objectOfProtobuf(value.slice(MAGIC.length));
+  if (isKubernetesProtobuf(value)) return objectOfProtobuf(value.slice(MAGIC.length));
   if (!/^\s*\{/.test(value.slice(0, 64)) || !value.includes('"kind"')) return undefined;
   return objectOfJson(value);
+}
+
+export function isKubernetesProtobuf(value: Bytes): boolean {
+  return value.startsWith(MAGIC);
 }
 
 function objectOfProtobuf(bytes: Bytes): KubernetesObject | undefined {
@@ -50,7 +52,7 @@ function objectOfProtobuf(bytes: Bytes): KubernetesObject | undefined {
     namespace: textAt(meta, 3),
     name: textAt(meta, 1),
     labels: Object.fromEntries(labels),
-    outline: protobufOutline(raw, KUBERNETES_OBJECT) ?? "",
+    protobuf: raw,
   };
 }
 
@@ -70,7 +72,7 @@ function objectOfJson(value: Bytes): KubernetesObject | undefined {
     namespace: typeof namespace === "string" ? namespace : "",
     name: typeof name === "string" ? name : "",
     labels: Object.fromEntries(Object.entries(labels ?? {}).map(([k, v]) => [k, String(v)])),
-    outline: undefined,
+    protobuf: undefined,
   };
 }
 

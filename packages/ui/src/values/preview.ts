@@ -1,12 +1,12 @@
 import type { Bytes } from "../api/bytes.js";
-import { kubernetesObjectOf } from "./kubernetes-object.js";
+import { isKubernetesProtobuf, kubernetesObjectOf } from "./kubernetes-object.js";
 import { plainTextOf } from "./plain-text.js";
 
 const PREVIEW_CHARACTERS = 160;
 
 /** A value in one short line. */
 export function previewOf(value: Bytes): string {
-  const object = value.startsWith("k8s\0") ? kubernetesObjectOf(value) : undefined;
+  const object = isKubernetesProtobuf(value) ? kubernetesObjectOf(value) : undefined;
   if (object !== undefined) {
     const { kind, namespace, name } = object;
     return `${kind} ${namespace === "" ? "" : `${namespace}/`}${name}`;

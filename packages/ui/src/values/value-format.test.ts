@@ -33,7 +33,7 @@ describe("a value", () => {
       namespace: "shop",
       name: "web-0",
       labels: { app: "web" },
-      outline: expect.stringContaining("2:\n  1: 150\n  2: <ff 00>"),
+      protobuf: expect.stringContaining("web-0"),
     });
     const tab = '{"kind": "CronTab", "apiVersion": "a/v1", "metadata": {"name": "n"}}';
     expect(formsOf(tab).object).toMatchObject({ kind: "CronTab", name: "n", namespace: "" });
@@ -43,7 +43,7 @@ describe("a value", () => {
 
   test("in JSON keeps every token as it is written", async () => {
     const text = '{"n":12345678901234567890,"f":1.50,"s":"\\u00e9 {}","e":{},"n":[]}';
-    const shown = comparableText(text);
+    const shown = comparableText(text, { kinds: {}, messages: {} });
     expect(shown.text.split("\n")).toEqual([
       "{",
       '  "n": 12345678901234567890,',

@@ -2,6 +2,12 @@ import type { Bytes } from "../api/bytes.js";
 import { hexDump } from "./hex-dump.js";
 import { type JsonPiece, jsonPieces } from "./json-pieces.js";
 import { type KubernetesObject, kubernetesObjectOf } from "./kubernetes-object.js";
+import {
+  jsonObjectText,
+  type KubernetesSchema,
+  type KubernetesText,
+  protobufObjectText,
+} from "./kubernetes-text.js";
 import { plainTextOf } from "./plain-text.js";
 
 /** A display format for a value. */
@@ -60,9 +66,16 @@ export interface ComparableText {
 }
 
 /** The value as lines to compare with another one's. */
-export function comparableText(value: Bytes): ComparableText {
+export function comparableText(
+  value: Bytes,
+  schema: KubernetesSchema,
+): ComparableText & KubernetesText {
   const { text, json, object } = formsOf(value);
-  if (object?.outline !== undefined) return { text: object.outline, isJson: false };
-  if (json !== undefined) return { text: json.map((piece) => piece.text).join(""), isJson: true };
-  return { text: text ?? hexDump(value), isJson: false };
+  if (object?.protobuf !== undefined) {
+    return { ...protobufObjectText(object, schema, "paths"), isJson: false };
+  }
+  if (json === undefined) return { text: text ?? hexDump(value), managedFields: "", isJson: false };
+  const formatted = json.map((piece) => piece.text).join("");
+  const lines = object ? jsonObjectText(formatted) : { text: formatted, managedFields: "" };
+  return { ...lines, isJson: true };
 }

@@ -5,7 +5,10 @@ import { Choice } from "../parts/choice.js";
 import { useResponse } from "../parts/use-response.js";
 import { hexDump } from "./hex-dump.js";
 import { hexOfBytes } from "./hex-text.js";
+import { type JsonPiece, jsonPieces } from "./json-pieces.js";
 import type { KubernetesObject } from "./kubernetes-object.js";
+import { jsonObjectText, protobufObjectText } from "./kubernetes-text.js";
+import { useKubernetesSchema } from "./use-kubernetes-schema.js";
 import { FORM_LABELS, formsOf, type ValueFormatName, type ValueFormats } from "./value-format.js";
 import { yamlOf } from "./yaml-text.js";
 
@@ -57,7 +60,7 @@ function ValueBody(props: { value: Bytes; forms: ValueFormats; name: ValueFormat
   if (name === "object" && forms.object !== undefined) {
     return <ObjectView object={forms.object} forms={forms} />;
   }
-  if (name === "json" && forms.json !== undefined) return <JsonText forms={forms} />;
+  if (name === "json" && forms.json !== undefined) return <JsonText pieces={forms.json} />;
   if (name === "yaml" && forms.json !== undefined) return <YamlText json={forms.text ?? ""} />;
   return <LongText text={name === "hex" ? hexDump(value) : (forms.text ?? "")} />;
 }
@@ -84,22 +87,38 @@ function ObjectView({ object, forms }: { object: KubernetesObject; forms: ValueF
           </ul>
         )}
       </div>
-      {object.outline === undefined ? (
-        <JsonText forms={forms} />
+      <ObjectFields object={object} forms={forms} />
+    </>
+  );
+}
+
+function ObjectFields({ object, forms }: { object: KubernetesObject; forms: ValueFormats }) {
+  const isProtobuf = object.protobuf !== undefined;
+  const [schema, warning] = useKubernetesSchema({ isNeeded: isProtobuf });
+  const shown = useMemo(() => {
+    if (isProtobuf) return schema && protobufObjectText(object, schema, "outline");
+    return jsonObjectText((forms.json ?? []).map(({ text }) => text).join(""));
+  }, [isProtobuf, object, forms, schema]);
+  if (shown === undefined) return <p class="quiet">Reading …</p>;
+  return (
+    <>
+      {warning}
+      {isProtobuf ? (
+        <LongText text={shown.text} />
       ) : (
-        <>
-          <p class="quiet">
-            Fields outside the metadata go by their numbers in {object.kind}'s protobuf schema.
-          </p>
-          <LongText text={object.outline} />
-        </>
+        <JsonText pieces={jsonPieces(shown.text) ?? []} />
+      )}
+      {shown.managedFields === "" ? null : (
+        <details class="managed">
+          <summary>managedFields</summary>
+          <LongText text={shown.managedFields} />
+        </details>
       )}
     </>
   );
 }
 
-function JsonText({ forms }: { forms: ValueFormats }) {
-  const pieces = forms.json ?? [];
+function JsonText({ pieces }: { pieces: readonly JsonPiece[] }) {
   if (pieces.length > 20_000) return <LongText text={pieces.map(({ text }) => text).join("")} />;
   return (
     <pre class="text">
