@@ -479,3 +479,89 @@ inBrowser("a failed delete is reported to who has opened the next key", async ()
   await button("Dismiss").click();
   await page.getByRole("alert").waitFor({ state: "detached" });
 });
+
+inBrowser("a save from search results keeps their pages and their scroll position", async () => {
+  for (let first = 100; first < 400; first += 100) {
+    const success = Array.from({ length: 100 }, (_, i) => ({
+      request_put: { key: base64(`pages/${first + i}`) },
+    }));
+    await cluster.call("kv/txn", { success });
+  }
+  await openAt("paged");
+  await page.getByRole("searchbox").fill("ages/");
+  await page.keyboard.press("Enter");
+  await page.getByText("200 found").waitFor();
+  await button("Search further").click();
+  await go("pages/350");
+  await page.getByRole("heading", { name: "pages/350" }).waitFor();
+  await button("Edit").click();
+  await type("mine");
+  const scrollTop = () => page.locator(".results").evaluate((list) => list.scrollTop);
+  const before = await scrollTop();
+  await put(cluster, "pages/400", "");
+  await button("Save").click();
+  await expect.poll(() => page.locator(".results header").innerText()).toContain("301 found");
+  expect(await scrollTop()).toBe(before);
+});
+
+inBrowser.each(["Enter", "Space"])("a second %s types nothing into an editor", async (key) => {
+  await openAt(`twice-${key}`);
+  await stopTime();
+  const pressTwice = async (target: Locator) => {
+    await target.press(key);
+    await editor().waitFor();
+    await page.keyboard.press(key);
+    await nextFrame();
+  };
+  const lines = () => page.locator(".cm-line").allTextContents();
+  await pressTwice(button("Edit"));
+  expect(await lines()).toEqual(["first"]);
+  await type("mine");
+  await row("other").click();
+  await page.getByText("another value").waitFor();
+  await pressTwice(row(`twice-${key}`));
+  expect(await lines()).toEqual(["mine"]);
+  await put(cluster, `twice-${key}`, "theirs");
+  await button("Save").click();
+  await button("Overwrite with mine").waitFor();
+  const release = await hold("kv/txn");
+  await pressTwice(button("Overwrite with mine"));
+  expect(await lines()).toEqual(["mine"]);
+  release();
+  await button("Edit").click();
+  await editor().waitFor();
+  for (let i = 0; i < 2; i++) await page.keyboard.press(key);
+  expect(await lines()).toEqual(key === "Enter" ? ["", "", "mine"] : ["  mine"]);
+});
+
+inBrowser("in a narrow window, the focus goes back from the pane to the key", async () => {
+  await openAt("narrow");
+  await page.setViewportSize({ width: 400, height: 700 });
+  await button("‹ Keys").press("Enter");
+  await expect.poll(() => hasFocus(row("narrow"))).toBe(true);
+  await page.getByRole("searchbox").fill("arrow");
+  await page.keyboard.press("Enter");
+  await go("narrow");
+  await button("Edit").focus();
+  await page.goBack();
+  await expect.poll(() => hasFocus(page.getByRole("link", { name: "narrow" }))).toBe(true);
+});
+
+inBrowser("Revert names the first revision that works", async () => {
+  await openAt("compacted");
+  const { header } = await cluster.call<{ header: { revision: string } }>("maintenance/status", {});
+  await put(cluster, "compacted", "second");
+  await cluster.call("kv/compaction", { revision: header.revision });
+  await cluster.open(page, "/revert/compacted");
+  const plan = async (target: string) => {
+    await page.getByLabel("To revision or time").fill(target);
+    await button("Show the plan").click();
+  };
+  const first = Number(header.revision).toLocaleString("en-US");
+  for (const target of ["1", "2001-01-01 00:00"]) {
+    await plan(target);
+    await expect.poll(() => page.getByRole("alert").innerText()).toContain(`works is ${first}.`);
+  }
+  await plan(first);
+  await button("Revert 1 key …").waitFor();
+});

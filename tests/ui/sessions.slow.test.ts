@@ -311,3 +311,35 @@ inBrowser(
     expect(await counted()).toEqual([...before, "1 KV/Txn"].sort());
   },
 );
+
+inBrowser("a prefix that the user may not read is not called empty", async () => {
+  const { page } = await newTab();
+  await page.goto(cluster.url);
+  await signIn(page, "ann");
+  await page.getByRole("treeitem", { name: "/app/shared" }).waitFor();
+  const expectFor = async (typed: string, text: string, links: string[]) => {
+    await page.getByRole("searchbox").fill(typed);
+    await expect.poll(() => page.locator(".side").innerText()).toContain(text);
+    expect(await page.locator(".side .empty a").allInnerTexts()).toEqual(links);
+  };
+  await expectFor("/vault/", "You may not read", []);
+  await expectFor("/app/x", "No key begins", ["the history of this key", "revert this prefix"]);
+  await page.getByRole("searchbox").fill("secret");
+  await page.keyboard.press("Enter");
+  await page.getByText("in all 1 key that you may read").waitFor();
+});
+
+inBrowser("the focus is not lost in a sign-in", async () => {
+  const { page } = await newTab();
+  const hasFocus = (selector: string) => page.locator(`${selector}:focus`).count();
+  await page.goto(cluster.url + SECRET_KEY);
+  await signIn(page, "root");
+  await expect.poll(() => hasFocus("main")).toBe(1);
+  await edit(page, "typed ");
+  await cluster.expireRoot();
+  await page.getByText("The session has expired").waitFor();
+  await signIn(page, "root");
+  await expect.poll(() => hasFocus(".cm-content")).toBe(1);
+  await page.keyboard.type("on ");
+  await page.getByText("typed on secret-value").waitFor();
+});

@@ -1,6 +1,7 @@
 import { render } from "preact";
 import { Session, type TabStorage } from "./api/session.js";
 import { clockUntil } from "./browser/browser-clock.js";
+import { restoreFocus } from "./browser/focus.js";
 import { ignoreRepeatedInput } from "./browser/repeated-input.js";
 import { tabStorage } from "./browser/tab-storage.js";
 import { followPlace } from "./place.js";
@@ -35,7 +36,9 @@ function start(storage: TabStorage): void {
   const root = document.getElementById("page")!;
   ended.addEventListener("abort", () => {
     render(null, root);
-    if (!isLeaving) start(storage);
+    if (isLeaving) return;
+    start(storage);
+    restoreFocus();
   });
   render(
     <ShellContext.Provider value={shell}>

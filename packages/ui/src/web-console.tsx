@@ -74,7 +74,7 @@ export function WebConsole() {
           <SignOutQuestion onCancel={() => (isSigningOut.value = false)} />
         )}
       </div>
-      <main class={session.isLocked ? "locked" : undefined}>
+      <main class={session.isLocked ? "locked" : undefined} tabIndex={-1}>
         <ScreenBody screen={screen} />
       </main>
       <SignIn />

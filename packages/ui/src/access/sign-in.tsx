@@ -1,7 +1,9 @@
 import { useSignal } from "@preact/signals";
-import { useEffect, useRef } from "preact/hooks";
+import type { RefObject } from "preact";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import { nameText } from "../api/key-text.js";
+import { restoreFocus } from "../browser/focus.js";
 import { Failure } from "../parts/failure.js";
 import { useShell } from "../shell.js";
 
@@ -16,11 +18,9 @@ export function SignIn() {
   const error = useSignal<CallError | undefined>(undefined);
   const isBusy = useSignal(false);
   const isAsked = session.isAsking.value;
-  useEffect(() => {
-    if (isAsked) dialog.current?.showModal();
-    else dialog.current?.close();
-  }, [isAsked]);
+  useModal(dialog, { isOpen: isAsked });
   const submit = async (form: HTMLFormElement) => {
+    if (isBusy.peek()) return;
     const fields = new FormData(form);
     isBusy.value = true;
     error.value = undefined;
@@ -66,7 +66,7 @@ export function SignIn() {
         </label>
         {error.value === undefined ? null : <Failure error={error.value} />}
         <p class="actions">
-          <button type="submit" class="main" disabled={isBusy.value}>
+          <button type="submit" class="main" aria-disabled={isBusy.value}>
             {isBusy.value ? "Signing in …" : "Sign in"}
           </button>
           <button type="button" onClick={() => session.giveUp()}>
@@ -76,4 +76,29 @@ export function SignIn() {
       </form>
     </dialog>
   );
+}
+
+/**
+ * Opens and closes the dialog, and then gives the focus back. The browser can't, because a locked
+ * session hides what had the focus before the dialog opens.
+ */
+function useModal(dialog: RefObject<HTMLDialogElement | null>, { isOpen }: { isOpen: boolean }) {
+  const focused = useRef<HTMLElement | undefined>(undefined);
+  useLayoutEffect(() => {
+    const note = (event: FocusEvent) => {
+      // The path leads into the editor's shadow root.
+      const target = event.composedPath()[0] as HTMLElement;
+      if (!dialog.current?.contains(target)) focused.current = target;
+    };
+    document.addEventListener("focusin", note);
+    return () => document.removeEventListener("focusin", note);
+  }, [dialog]);
+  useEffect(() => {
+    if (isOpen) dialog.current?.showModal();
+    else if (dialog.current?.open) {
+      const before = focused.current;
+      dialog.current.close();
+      restoreFocus(before);
+    }
+  }, [dialog, isOpen]);
 }

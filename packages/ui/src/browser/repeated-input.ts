@@ -9,13 +9,17 @@ const SLIP_PIXELS = 8;
  *
  * An input is a repetition if it is the same key again, or a click at the same spot. It may press
  * the same button again. It presses any other only after a pause, which counts from the previous
- * input and from the moment at which that button appeared.
+ * input and from the moment at which that button appeared. Likewise, Enter or Space types into a
+ * field that its previous press has led to only after a pause.
  */
 export function ignoreRepeatedInput(window: Window): void {
   const shownAtMs = trackChanges(window.document.body);
   let input: Input = { name: "", x: 0, y: 0, atMs: 0 };
   /** When the input that `input` repeats was made; undefined if it repeats none. */
   let repeatedAtMs: number | undefined;
+  /** Where the last key went that was not ignored. */
+  let keyTarget: EventTarget | null = null;
+  let focusedAtMs = 0;
   let pressed: { readonly button: Element; readonly question: string | null } | undefined;
 
   const note = (next: Input, { isContinued }: { isContinued: boolean }) => {
@@ -24,9 +28,19 @@ export function ignoreRepeatedInput(window: Window): void {
     repeatedAtMs = isContinued ? next.atMs : isSame ? input.atMs : undefined;
     input = next;
   };
-  const onKeyDown = ({ key, ctrlKey, metaKey, repeat, timeStamp }: KeyboardEvent) => {
+  const onKeyDown = (event: KeyboardEvent) => {
+    const { key, ctrlKey, metaKey, repeat, timeStamp, target } = event;
     const name = ctrlKey || metaKey ? `Control+${key}` : key;
     note({ name, x: 0, y: 0, atMs: timeStamp }, { isContinued: repeat });
+    const isField = target instanceof Element && target.closest("input, .editor") !== null;
+    const isStray = (name === "Enter" || name === " ") && isField && target !== keyTarget;
+    const pauseMs = timeStamp - Math.max(repeatedAtMs ?? 0, focusedAtMs);
+    if (repeatedAtMs !== undefined && isStray && pauseMs < NOTICE_MS) {
+      event.preventDefault();
+      event.stopPropagation();
+    } else {
+      keyTarget = target;
+    }
   };
   const onClick = (event: MouseEvent) => {
     const { detail, clientX: x, clientY: y, timeStamp: atMs, target } = event;
@@ -48,6 +62,7 @@ export function ignoreRepeatedInput(window: Window): void {
     input = { ...input, name: "", atMs: timeStamp };
     repeatedAtMs = undefined;
   };
+  window.addEventListener("focusin", ({ timeStamp }) => (focusedAtMs = timeStamp));
   window.addEventListener("keydown", onKeyDown, { capture: true });
   window.addEventListener("click", onClick, { capture: true });
   window.addEventListener("input", onInput, { capture: true });

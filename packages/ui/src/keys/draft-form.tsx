@@ -64,7 +64,7 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
         text={text.peek()}
         language={language}
         label="Value"
-        takesFocus={!isUnnamed || seen !== undefined}
+        takesFocus={(!isUnnamed || seen !== undefined) && !isSaving.value}
         isReadOnly={isReadOnly}
         onChange={(changed) => {
           text.value = changed;

@@ -35,6 +35,8 @@ export interface TreeOptions {
   readonly revision: number;
   /** The folder at which the tree begins. */
   readonly prefix: Bytes;
+  /** What all keys to show begin with. */
+  readonly typed: Bytes;
   /** The keys to show, sorted and disjoint; more than one for a user who may read only parts. */
   readonly ranges: readonly KeyRange[];
 }

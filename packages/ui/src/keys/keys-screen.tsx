@@ -1,12 +1,14 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.js";
-import { bytesOfKeyText } from "../api/key-text.js";
+import { isFocusLost } from "../browser/focus.js";
 import { ReadAt } from "../parts/read-at.js";
 import { fragmentOfPlace } from "../place.js";
 import { SearchResults } from "../search/search-results.js";
 import { useShell } from "../shell.js";
 import { DraftForm } from "./draft-form.js";
 import { KeyPane } from "./key-pane.js";
+import type { TreeOptions } from "./key-tree.js";
+import { coversPrefix } from "./level-scan.js";
 import { TreeBar } from "./tree-bar.js";
 import { TreeView, usageOf } from "./tree-view.js";
 
@@ -38,9 +40,18 @@ export function KeysScreen() {
     shell.go({ screen: "keys", key });
   };
   const hasPane = chosen !== undefined || keys.drafts.isCreating.value;
+  const side = useRef<HTMLElement>(null);
+  const hadPane = useRef(hasPane);
+  useEffect(() => {
+    // In a narrow window the list takes the place of the pane, and of what had the focus.
+    if (hadPane.current && !hasPane && isFocusLost()) {
+      (side.current?.querySelector<HTMLElement>('[tabindex="0"]') ?? search.current)?.focus();
+    }
+    hadPane.current = hasPane;
+  }, [hasPane]);
   return (
     <div class={hasPane ? "split has-choice" : "split"}>
-      <section class="side" aria-label="Tree of keys">
+      <section class="side" aria-label="Tree of keys" ref={side}>
         <TreeBar keys={keys} search={search} onCreate={() => keys.createBeside(chosen)} />
         <KeyList chosen={chosen} onChoose={choose} />
       </section>
@@ -82,7 +93,7 @@ function KeyList({ chosen, onChoose }: PaneProps) {
       {search !== undefined ? (
         <SearchResults search={search} chosen={chosen} />
       ) : rows.length === 0 ? (
-        <NoKeys typed={bytesOfKeyText(keys.search.value)} />
+        <NoKeys {...tree.options} />
       ) : (
         <TreeView
           tree={tree}
@@ -106,12 +117,27 @@ function KeyList({ chosen, onChoose }: PaneProps) {
   );
 }
 
-function NoKeys({ typed }: { readonly typed: Bytes }) {
+function NoKeys({ typed, ranges }: TreeOptions) {
+  if (ranges.length === 0) {
+    return (
+      <p class="empty">You may not read keys that begin like this. Ask root for the permission.</p>
+    );
+  }
+  const history = (
+    <a href={fragmentOfPlace({ screen: "keys", key: typed })}>the history of this key</a>
+  );
+  if (!coversPrefix(ranges, typed)) {
+    return (
+      <p class="empty">
+        No key that you may read was found.
+        {ranges[0]!.start === typed ? <> If it was deleted, see {history}.</> : null}
+      </p>
+    );
+  }
   if (typed === "") return <p class="empty">There is no key yet.</p>;
   return (
     <p class="empty">
-      No key begins like this; the search is case-sensitive. If it was deleted, see{" "}
-      <a href={fragmentOfPlace({ screen: "keys", key: typed })}>the history of this key</a> or{" "}
+      No key begins like this; the search is case-sensitive. If it was deleted, see {history} or{" "}
       <a href={fragmentOfPlace({ screen: "revert", key: typed })}>revert this prefix</a>.
     </p>
   );

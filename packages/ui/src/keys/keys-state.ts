@@ -66,6 +66,8 @@ export class KeysState {
   #typing: Timer | undefined;
   /** The tree that is read at the moment, or was last. */
   #coming: KeyTree | undefined;
+  /** The search that was started last, which may not be on show yet. */
+  #comingSearch: KeySearch | undefined;
   /** What the user may read; undefined: all, as far as is known. */
   #allowed: readonly KeyRange[] | undefined;
 
@@ -131,9 +133,13 @@ export class KeysState {
     if (this.partSearch.peek() !== undefined) await this.searchAnywhere();
   }
 
-  /** Searches for the typed text anywhere in a key. */
+  /**
+   * Searches for the typed text anywhere in a key. Results that are on show stay until the new ones
+   * reach as far, so that the user's place remains.
+   */
   async searchAnywhere(): Promise<void> {
-    this.#endSearch();
+    const shown = this.partSearch.peek();
+    this.#comingSearch?.stop();
     const revision = this.atRevision.peek();
     if (revision === undefined) return;
     const allowed = this.#allowed;
@@ -143,12 +149,19 @@ export class KeysState {
       ranges: allowed ?? [ALL_KEYS],
       revision,
     });
+    this.#comingSearch = search;
+    if (shown?.part === search.part) await search.catchUp(shown);
+    else {
+      this.partSearch.value = search;
+      await search.run();
+    }
+    if (this.#comingSearch !== search) return;
+    shown?.stop();
     this.partSearch.value = search;
-    await search.run();
     const state = search.state.peek();
     const isDenied = state instanceof CallError && state.code === Code.permissionDenied;
     if (!isDenied || allowed !== undefined || !(await this.#limit())) return;
-    if (this.partSearch.peek() === search) await this.searchAnywhere();
+    if (this.#comingSearch === search) await this.searchAnywhere();
   }
 
   /** How often `noteChange` was called for a key. What was read at a lower count is stale. */
@@ -190,6 +203,8 @@ export class KeysState {
 
   #endSearch(): void {
     this.partSearch.peek()?.stop();
+    this.#comingSearch?.stop();
+    this.#comingSearch = undefined;
     this.partSearch.value = undefined;
   }
 
@@ -220,6 +235,6 @@ export class KeysState {
     const [first = "", ...others] = ranges.map(prefixOfRange);
     const common = others.reduce((a, b) => a.slice(0, commonLength(a, b)), first);
     const prefix = this.folderOf(common.length > typed.length ? common : typed);
-    return { separator, revision, prefix, ranges };
+    return { separator, revision, prefix, typed, ranges };
   }
 }

@@ -1,4 +1,4 @@
-import { type Bytes, NO_END, prefixEnd } from "../api/bytes.js";
+import { type Bytes, firstKeyFrom, NO_END, prefixEnd } from "../api/bytes.js";
 import type { KeyRange, KeysRequest, KeysResponse, KeyValue } from "../api/store.js";
 
 /** All keys under `prefix`, which ends with the separator. */
@@ -176,6 +176,13 @@ export function rangesWithin(ranges: readonly KeyRange[], prefix: Bytes): KeyRan
   return ranges
     .map((range) => within(range, prefix))
     .filter(({ start, end }) => end === NO_END || start < end);
+}
+
+/** Whether one of the ranges holds every key that begins with `prefix`. */
+export function coversPrefix(ranges: readonly KeyRange[], prefix: Bytes): boolean {
+  return rangesWithin(ranges, prefix).some(
+    ({ start, end }) => start <= firstKeyFrom(prefix) && end === prefixEnd(prefix),
+  );
 }
 
 /** The part of the level that begins with `prefix`. */

@@ -28,7 +28,7 @@ export function TreeView(props: TreeViewProps) {
   const rows = tree.rows.value;
   const list = useRef<HTMLDivElement>(null);
   /** The row that Tab focuses. If it is removed, the row that takes its place becomes active. */
-  const active = useSignal<ActiveLine>({ id: "", at: 0 });
+  const active = useSignal<ActiveLine>({ id: `k${chosen ?? ""}`, at: 0 });
   const hasFocus = useRef(false);
   const activeAt = placeOf(active.value, rows);
 

@@ -61,7 +61,7 @@ export function RevertScreen() {
           </button>
         ) : null}
       </form>
-      {revert.error.value === undefined ? null : <Failure error={revert.error.value} />}
+      <RevertFailure />
       <div role="status" ref={status} tabIndex={-1}>
         {"plan" in step ? (
           <PlanSummary {...step} />
@@ -75,6 +75,21 @@ export function RevertScreen() {
       </div>
       {"plan" in step ? <Plan {...step} /> : "progress" in step ? <Problems {...step} /> : null}
     </div>
+  );
+}
+
+function RevertFailure() {
+  const { error, firstRevision } = useShell().revert;
+  if (error.value === undefined) return null;
+  return (
+    <Failure error={error.value}>
+      {firstRevision.value === undefined ? null : (
+        <p>
+          The first revision that works is <strong>{integerText(firstRevision.value)}</strong>. A
+          compaction or a restore has removed those before it.
+        </p>
+      )}
+    </Failure>
   );
 }
 

@@ -18,6 +18,7 @@ function setUp() {
         const kvs = request.revision === "5" ? [old] : [];
         return { header: { revision: "9" }, kvs } as T;
       },
+      async *watch() {},
     },
     diagnostics: {
       revisionAt: async () => ({ revision: 5, clockStepMs: 0 }),

@@ -24,7 +24,7 @@ import { bytesOfKeyText, keyText } from "../api/key-text.js";
 import type { RangeResponse } from "../api/messages.js";
 import { integerText, parseInteger } from "../parts/number-text.js";
 import { previewOf } from "../values/preview.js";
-import { revertStore } from "./revert-store.js";
+import { compactedRevision, revertStore } from "./revert-store.js";
 
 /** Keys that are kept of each list; the counts cover all. */
 const LISTED_KEYS_MAX = 1_000;
@@ -62,7 +62,7 @@ export interface WritingStep {
 }
 
 export interface RevertStateOptions {
-  readonly gateway: Pick<Gateway, "call">;
+  readonly gateway: Pick<Gateway, "call" | "watch">;
   readonly diagnostics: Pick<Diagnostics, "revisionAt">;
   /** Called after a revert, whether or not it was complete. */
   readonly onWritten: () => void;
@@ -74,6 +74,8 @@ export class RevertState {
   readonly target = signal("");
   readonly step = signal<{ readonly kind: "idle" | "planning" } | PlannedStep | WritingStep>(IDLE);
   readonly error = signal<CallError | undefined>(undefined);
+  /** With an error about a target that is too old: the oldest revision that is not compacted. */
+  readonly firstRevision = signal<number | undefined>(undefined);
   readonly #options: RevertStateOptions;
   #aborter = new AbortController();
 
@@ -100,6 +102,7 @@ export class RevertState {
     this.#aborter.abort();
     this.step.value = IDLE;
     this.error.value = undefined;
+    this.firstRevision.value = undefined;
   };
 
   async plan(): Promise<void> {
@@ -114,7 +117,7 @@ export class RevertState {
     } catch (error) {
       if (signal.aborted) return;
       this.step.value = IDLE;
-      this.error.value = callErrorOf(error);
+      await this.#fail(callErrorOf(error), signal);
     }
   }
 
@@ -138,7 +141,7 @@ export class RevertState {
       isDone = await revert.apply((key, problem) => list(keys, problem, () => ({ key })), signal);
     } catch (error) {
       const failure = callErrorOf(error);
-      if (failure.code !== Code.cancelled || !signal.aborted) this.error.value = failure;
+      if (failure.code !== Code.cancelled || !signal.aborted) void this.#fail(failure, signal);
     }
     this.step.value = { kind: isDone ? "done" : "interrupted", ...step };
     this.#options.onWritten();
@@ -150,10 +153,24 @@ export class RevertState {
     else this.discard();
   }
 
+  async #fail(error: CallError, signal: AbortSignal): Promise<void> {
+    this.error.value = error;
+    if (!/has been compacted|^unknown time/.test(error.message)) return;
+    // The error is on show already, and stays without the revision if that can't be found.
+    const first = await compactedRevision(this.#options.gateway, this.#span().start, signal).catch(
+      () => undefined,
+    );
+    if (!signal.aborted) this.firstRevision.value = first;
+  }
+
+  #span() {
+    const prefix = bytesOfKeyText(this.prefix.peek());
+    return { start: firstKeyFrom(prefix), end: prefixEnd(prefix) };
+  }
+
   async #readPlan(signal: AbortSignal): Promise<PlannedStep> {
     const { gateway } = this.#options;
-    const prefix = bytesOfKeyText(this.prefix.peek());
-    const span = { start: firstKeyFrom(prefix), end: prefixEnd(prefix) };
+    const span = this.#span();
     const target = parseTarget(this.target.peek());
     const timeMs = "timeMs" in target ? target.timeMs : undefined;
     const { revision: toRevision, clockStepMs } = await this.#resolveTarget(target, signal);

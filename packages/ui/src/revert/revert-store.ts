@@ -1,5 +1,5 @@
 import type { RevertStore, RevertWrite, StoredKey } from "@kvorum/base/keyspace";
-import { arrayOfBytes, binaryOf, bytesToBase64 } from "../api/bytes.js";
+import { arrayOfBytes, type Bytes, binaryOf, bytesToBase64 } from "../api/bytes.js";
 import { callErrorOf, isLeaseNotFound } from "../api/call-error.js";
 import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
 import type {
@@ -63,6 +63,30 @@ export function revertStore(gateway: Pick<Gateway, "call">, options: CallOptions
     },
     hasLease: (id) => hasLease(gateway, String(id), options),
   };
+}
+
+/**
+ * The oldest revision that can be read. A watch from before it is the only request with which etcd
+ * tells that to any user who may read `key`.
+ * @returns undefined if nothing has been compacted
+ */
+export async function compactedRevision(
+  gateway: Pick<Gateway, "call" | "watch">,
+  key: Bytes,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const range = { key: bytesToBase64(key), range_end: "" };
+  // A watch that is not refused would stay open.
+  try {
+    await gateway.call("kv/range", { ...range, revision: "1", count_only: true }, { signal });
+    return undefined;
+  } catch (error) {
+    if (!/has been compacted/.test(callErrorOf(error).message)) throw error;
+  }
+  for await (const response of gateway.watch({ ...range, start_revision: "1" }, { signal })) {
+    if (response.compact_revision !== undefined) return Number(response.compact_revision);
+  }
+  return undefined;
 }
 
 function compareOf({ key, modRevision }: Omit<RevertWrite, "old">): Compare {

@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import type { Bytes } from "../api/bytes.js";
 import { type CallError, callErrorOf } from "../api/call-error.js";
 import type { KeyRange, Store } from "../api/store.js";
+import { coversPrefix } from "../keys/level-scan.js";
 
 /** Names per request. The server counts the rest of the range each time, so pages are large. */
 const PAGE_KEYS = 5_000;
@@ -25,6 +26,8 @@ export class KeySearch {
   readonly matches = signal<readonly Bytes[]>([]);
   readonly searchedKeys = signal(0);
   readonly state = signal<"running" | "paused" | "done" | CallError>("paused");
+  /** Whether there may be keys that the user may not read. */
+  readonly isLimited: boolean;
   readonly #options: KeySearchOptions;
   /** What is left to search. */
   readonly #ranges: KeyRange[];
@@ -32,6 +35,7 @@ export class KeySearch {
 
   constructor(options: KeySearchOptions) {
     this.#options = options;
+    this.isLimited = !coversPrefix(options.ranges, "");
     this.part = options.part;
     this.#ranges = [...options.ranges];
   }
@@ -52,6 +56,16 @@ export class KeySearch {
     } catch (error) {
       if (!signal.aborted) this.state.value = callErrorOf(error);
     }
+  }
+
+  /** Starts, and runs until it has come as far as another search for the same keys. */
+  async catchUp(other: KeySearch): Promise<void> {
+    const isBehind = () => {
+      const goal = other.#ranges[0]?.start;
+      return goal === undefined || this.#ranges[0]!.start < goal;
+    };
+    do await this.run();
+    while (this.state.peek() === "paused" && !this.#aborter.signal.aborted && isBehind());
   }
 
   stop(): void {

@@ -33,6 +33,7 @@ export function SearchResults(props: {
         <p role="status" class="quiet">
           {integerText(matches.length)} found in {state === "done" ? "all " : "the first "}
           {countText(search.searchedKeys.value, "key")}
+          {search.isLimited ? " that you may read" : ""}
           {isRunning ? " …" : "."} The search is case-sensitive.
         </p>
         {state === "done" ? null : (
