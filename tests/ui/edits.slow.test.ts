@@ -467,9 +467,11 @@ inBrowser("a new key's failed save is reported on another screen, and leads back
 inBrowser("a failed delete is reported to who has opened the next key", async () => {
   await openAt("stays");
   await button("Delete …").click();
-  await put(cluster, "stays", "theirs");
   const release = await hold("kv/txn");
+  const sent = page.waitForRequest((request) => /delete_range/.test(request.postData() ?? ""));
   await button("Delete").click();
+  await sent;
+  await put(cluster, "stays", "theirs");
   await row("other").click();
   await page.getByText("another value").waitFor();
   release();
@@ -517,7 +519,8 @@ inBrowser.each(["Enter", "Space"])("a second %s types nothing into an editor", a
   await pressTwice(button("Edit"));
   expect(await lines()).toEqual(["first"]);
   await type("mine");
-  await row("other").click();
+  await row(`twice-${key}`).click();
+  await cluster.open(page, "/keys/other");
   await page.getByText("another value").waitFor();
   await pressTwice(row(`twice-${key}`));
   expect(await lines()).toEqual(["mine"]);

@@ -2,7 +2,7 @@ import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Bytes, NO_END } from "../api/bytes.js";
 import type { KeyRange } from "../api/store.js";
-import { type Entry, type Level, LevelScan } from "./level-scan.js";
+import { coversPrefix, type Entry, type Level, LevelScan } from "./level-scan.js";
 
 /** A cluster that has these keys, and what was asked of it. */
 function clusterOf(given: readonly Bytes[]) {
@@ -106,3 +106,14 @@ function expected(keys: readonly Bytes[], { prefix, separator, start, end }: Lev
   }
   return [...counts].map(([entry, count]) => (count < 0 ? entry : `${entry} ${count}`));
 }
+
+test("a prefix is covered only by a range that holds all of its keys", () => {
+  const prefixes = ["", "/a", "/app/", "/app/x", "/key", "/z"];
+  const ranges = [
+    { start: "/app/", end: "/app0" },
+    { start: "/key", end: "/key\0" },
+  ];
+  expect(prefixes.filter((prefix) => coversPrefix(ranges, prefix))).toEqual(["/app/", "/app/x"]);
+  const all = [{ start: "\0", end: "\0" }];
+  expect(prefixes.filter((prefix) => coversPrefix(all, prefix))).toEqual(prefixes);
+});
