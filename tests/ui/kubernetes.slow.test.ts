@@ -43,5 +43,7 @@ testUnless(noBrowser)("a Kubernetes change has names, which are loaded on demand
   expect(await shown()).not.toContain("-manager");
   await page.getByText("Only managedFields changed").click();
   expect(await shown()).toContain("third-manager");
+  await page.setViewportSize({ width: 1_000, height: 300 });
+  expect(await page.evaluate("document.documentElement.scrollHeight")).toBe(300);
   expect([loads.length, complaints]).toEqual([1, []]);
 });
