@@ -50,7 +50,7 @@ export function markedValue(serial: number, bytes: number, prng: Prng): string {
 
 const PAGE_BYTES = 4_096;
 const SECTOR_BYTES = 512;
-const REVISION_KEY = /\0{4}([\s\S]{4})_\0{7}([\s\S])/g;
+const REVISION_KEY = /\0{2}([\s\S]{6})_\0{7}([\s\S])/g;
 const TARGETS: Partial<Record<DamageKind, RegExp>> = {
   name: /(?<=key\d{3})\d/g,
   value: /(?<=<\d+>)\w/g,
@@ -220,7 +220,7 @@ function tableCost({ path: file }: StoreFile, { start, end }: Span): Cost {
 function idsIn(bytes: Buffer): Set<string> {
   const text = bytes.toString("latin1");
   const revisions = [...text.matchAll(REVISION_KEY)].map(([, main, sub]) =>
-    revisionId(Buffer.from(main!, "latin1").readUInt32BE(), sub!.charCodeAt(0)),
+    revisionId(Buffer.from(main!, "latin1").readUIntBE(0, 6), sub!.charCodeAt(0)),
   );
   return new Set([...revisions, ...[...text.matchAll(/<(\d+)>/g)].map(([, serial]) => serial!)]);
 }
