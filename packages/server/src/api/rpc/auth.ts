@@ -45,6 +45,8 @@ export interface AuthServiceOptions {
   readonly reads: ReadIndexQueue;
   readonly responder: Responder;
   readonly logger: Logger;
+  /** Rejects with an ApiError if authentication must not be turned on. */
+  readonly checkEnable: () => Promise<void>;
   /** Heap of users and roles above which requests that add to them are refused. */
   readonly recordsBytesMax: number;
 }
@@ -70,7 +72,7 @@ export class AuthService {
       { kind: "unary", handle: (call, message) => this.#serve(call, request(message, call)) },
     ];
     return [
-      method("AuthEnable", () => ({ authEnable: {} })),
+      method("AuthEnable", () => this.#options.checkEnable().then(() => ({ authEnable: {} }))),
       method("AuthDisable", () => ({ authDisable: {} })),
       method("AuthStatus", () => ({ authStatus: {} })),
       ["/etcdserverpb.Auth/Authenticate", { kind: "unary", handle: this.#authenticate }],

@@ -61,6 +61,7 @@ export interface ServicesOptions {
   readonly hook: CallHook;
   readonly openStreams: OpenStreams;
   readonly passwords: Passwords;
+  readonly checkAuthEnable: () => Promise<void>;
   /** The methods of kvorumpb.Diagnostics, which is built on this layer. */
   readonly diagnostics: (parts: {
     readonly identities: Identities;
@@ -133,6 +134,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
       responder,
       logger: member.logger,
       passwords: options.passwords,
+      checkEnable: options.checkAuthEnable,
       recordsBytesMax: authBytesMax,
     }),
   ];

@@ -11,6 +11,7 @@ import { StorageError } from "../../data-dir/storage-error.js";
 import { changeMembers } from "../../replication/membership/change-members.js";
 import { firstResponse } from "../../replication/peer/first-response.js";
 import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.js";
+import { AUTH_PATCH_MIN, checksTooLittle } from "../../state-machine/auth/old-etcd.js";
 import { membershipDifference } from "./check-membership.js";
 import { checkPermissions } from "./check-permissions.js";
 import { checkV2Store } from "./check-v2-store.js";
@@ -33,8 +34,6 @@ export interface CheckOptions
 
 /** The oldest etcd that can share a cluster with Kvorum, and take a member back. */
 const MIXED_MINOR_MIN = 6;
-/** The oldest 3.6 that is known to check a transaction's permissions as Kvorum does. */
-const AUTH_PATCH_MIN = 14;
 
 /**
  * @returns the cluster version, "X.Y.0", or empty if the cluster has not agreed on one
@@ -176,8 +175,7 @@ function refuseOldPeers(
 ): void {
   const safe = isAuthEnabled ? `3.6.${AUTH_PATCH_MIN}` : "3.6";
   const old = peers.find(({ version }) => {
-    const patch = Number(/^3\.6\.(\d+)/.exec(version)?.[1]);
-    return minorOf(version) < MIXED_MINOR_MIN || (isAuthEnabled && patch < AUTH_PATCH_MIN);
+    return minorOf(version) < MIXED_MINOR_MIN || (isAuthEnabled && checksTooLittle(version));
   });
   if (old === undefined) return;
   throw refusal(

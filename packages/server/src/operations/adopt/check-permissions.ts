@@ -1,12 +1,4 @@
-// etcd before 3.6.14 checks too little of a transaction: not its nested transactions, and not the
-// `prev_kv` or the lease of its puts. So it applies some entries that Kvorum refuses.
-import {
-  ApiError,
-  type DecodedProposal,
-  decodeProposal,
-  type etcdserverpb,
-  mvccpb,
-} from "@kvorum/api";
+import { ApiError, type DecodedProposal, decodeProposal, mvccpb } from "@kvorum/api";
 import { bytesToLatin1, type LeaseId, type LogIndex, latin1ToBytes } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import type { WalLocation } from "../../data-dir/judge/wal-summary.js";
@@ -15,6 +7,7 @@ import { putsOf } from "../../state-machine/apply/written-keys.js";
 import { AuthApplier } from "../../state-machine/auth/auth-applier.js";
 import { ROOT } from "../../state-machine/auth/auth-info.js";
 import { AuthStore } from "../../state-machine/auth/auth-store.js";
+import { partCheckedByOldEtcd } from "../../state-machine/auth/old-etcd.js";
 import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
 import { noTokens } from "../../state-machine/auth/tokens/no-tokens.js";
 import type { EtcdDatabase } from "./etcd-database.js";
@@ -101,16 +94,6 @@ async function readLeasedKeys({ bolt }: EtcdDatabase, proposals: readonly Decode
   }
   for (const [key, lease] of leaseByKey) leased.get(lease)!.add(key);
   return leased;
-}
-
-/** Source: checkTxnReqsPermission of etcd 3.6.5. */
-function partCheckedByOldEtcd(txn: etcdserverpb.TxnRequest): etcdserverpb.TxnRequest {
-  const checked = ({ request }: etcdserverpb.RequestOp): etcdserverpb.RequestOp[] => {
-    if (request?.$case === "requestTxn") return [];
-    if (request?.$case !== "requestPut") return [{ request }];
-    return [{ request: { ...request, value: { ...request.value, prevKv: false, lease: 0n } } }];
-  };
-  return { ...txn, success: txn.success.flatMap(checked), failure: txn.failure.flatMap(checked) };
 }
 
 /** The changes of users are only tried out here. The start logs them when it applies them. */

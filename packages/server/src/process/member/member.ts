@@ -37,6 +37,7 @@ import { ApplyMetrics } from "../../state-machine/apply/apply-metrics.js";
 import { applyPauses } from "../../state-machine/apply/apply-pauses.js";
 import { writtenKeys } from "../../state-machine/apply/written-keys.js";
 import { authLimits } from "../../state-machine/auth/limits.js";
+import { OldEtcdGuard } from "../../state-machine/auth/old-etcd.js";
 import { Passwords } from "../../state-machine/auth/passwords.js";
 import { Quota } from "../../state-machine/quota.js";
 import { installContext } from "../../state-machine/store/install-snapshot.js";
@@ -102,6 +103,7 @@ export class Member {
   readonly #applyStats: ApplyMetrics;
   readonly #leases: LeaseAuthority;
   readonly #passwords: Passwords;
+  readonly #oldEtcd: OldEtcdGuard;
   readonly #scrub: ScrubParts;
   #repairs: readonly PastRepair[] = [];
   /** Periodically logs why the member does not serve yet. */
@@ -167,6 +169,7 @@ export class Member {
     const { consensus, quota, maintenance } = this;
     this.#space = wireSpace(parts, { consensus, quota, maintenance, peers: this.#peers });
     this.#applyStats = new ApplyMetrics(options, this.#log);
+    this.#oldEtcd = new OldEtcdGuard({ id: this.id, cluster, opened, peers: this.#peers });
     this.applyLoop = this.#wireApplyLoop();
     this.#membership = wireMembership({
       member: options,
@@ -456,7 +459,8 @@ export class Member {
       clock: options.clock,
       consistentIndex: disk.position.index,
       consistentTerm: disk.position.term,
-      prepare: (proposal, consumer) => applier.prepare(proposal, consumer),
+      prepare: (proposal, consumer) =>
+        this.#oldEtcd.admits(proposal) && applier.prepare(proposal, consumer),
       apply: (proposal, index, consumer) => applier.apply(proposal, index, consumer),
       takeOwner: (high, low) => this.consensus.proposer.take(high, low),
       applyConfChange: (change) =>
@@ -524,6 +528,7 @@ export class Member {
       hook: this.requests,
       openStreams: this.#openStreams,
       passwords: this.#passwords,
+      checkAuthEnable: () => this.#oldEtcd.checkEnable(),
       diagnostics: (parts) =>
         new DiagnosticsService({
           ...parts,
