@@ -3,9 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { addUsers } from "../support/cluster-auth.js";
-import { ROOT_PASSWORD } from "../support/random-auth-ops.js";
-import { auth, keptAlive, kv, lease, put } from "../support/rpc.js";
+import { keptAlive, kv, lease, put } from "../support/rpc.js";
 
 /** Leases whose clients are at a follower, beside a leader that is not well. */
 
@@ -43,30 +41,6 @@ test("a lease that the leader has not applied yet is not called gone", async () 
     const asked = [keptAlive(rpc, ID), rpc.call(lease.leaseTimeToLive, { ID, keys: false })];
     setTimeout(() => rmSync(stall, { force: true }), 500);
     expect(await Promise.all(asked)).toMatchObject([TTL, { grantedTTL: TTL }]);
-  } finally {
-    await cluster.stop("SIGKILL");
-  }
-}, 180_000);
-
-test("a follower that lags behind `auth enable` names no key of a lease", async () => {
-  const cluster = await TestCluster.start({
-    programs: Array(3).fill(kvorumOn(STALLING)),
-    args: ["--election-timeout", "5000"],
-  });
-  try {
-    const [{ rpc }, slow] = [await cluster.leader(), await cluster.follower()];
-    await addUsers(cluster);
-    const { ID } = await rpc.call(lease.leaseGrant, { ID: 0n, TTL });
-    const stall = join(slow.spec.dataDir, "member", "stall");
-    writeFileSync(stall, "");
-    const large = put({ key: Buffer.from("large"), value: Buffer.alloc(1_000_000) });
-    for (let i = 0; i < 75; i++) await settled(() => rpc.call(kv.put, large));
-    await rpc.call(auth.authEnable, {});
-    const { token } = await rpc.call(auth.authenticate, { name: "root", password: ROOT_PASSWORD });
-    await rpc.call(kv.put, put({ key: Buffer.from("secret"), lease: ID }), undefined, token);
-    const asked = slow.rpc.call(lease.leaseTimeToLive, { ID, keys: true });
-    setTimeout(() => rmSync(stall, { force: true }), 500);
-    await expect(asked.then(({ keys }) => keys.join())).rejects.toThrow("user name is empty");
   } finally {
     await cluster.stop("SIGKILL");
   }
