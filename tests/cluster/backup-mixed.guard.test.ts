@@ -1,5 +1,5 @@
 import { afterAll, expect, onTestFinished } from "vitest";
-import { asRoot, backupMetrics, enableAuth } from "../support/backup.js";
+import { asRoot, enableAuth } from "../support/backup.js";
 import { archived, Load, programsWith, restoredState } from "../support/backup-drill.js";
 import { idOf, TestCluster } from "../support/cluster.js";
 import { whyNotMixed } from "../support/etcd-release.js";
@@ -10,7 +10,7 @@ import { testUnless } from "../support/skip.js";
 
 afterAll(removeScratch);
 
-testUnless(whyNotMixed())("entries wait while etcd leads, and none is lost", async () => {
+testUnless(whyNotMixed())("a follower uploads while etcd leads, in the same timeline", async () => {
   const url = `file://${scratchDirectory("backup")}`;
   const [kvorum] = programsWith(["--backup-url", url]);
   const etcd = { kind: "etcd", path: findEtcd()! } as const;
@@ -26,9 +26,9 @@ testUnless(whyNotMixed())("entries wait while etcd leads, and none is lost", asy
   await enableAuth(cluster.at(1).rpc);
   const load = new Load(cluster);
   await load.run({ states: 8, durationMs: 3_000 });
-  const waiting = await backupMetrics(cluster.at(0).endpoint);
-  expect([waiting.active, waiting.lag_seconds! > 0]).toEqual([0, true]);
+  await archived(cluster, load.states.at(-1)!.revision);
   await (await asRoot(cluster.at(1).rpc))(maintenance.moveLeader, { targetID: ids[0]! });
+  await load.run({ states: 2, durationMs: 500 });
   const last = load.states.at(-1)!;
   await archived(cluster, last.revision);
   expect(await restoredState([url], last.revision, "lmdb")).toEqual(last);

@@ -7,6 +7,7 @@ import { OfflineStore } from "@kvorum/server/backup";
 import { expect, test } from "vitest";
 import type { MemberParts } from "../../packages/server/src/boot/open-member.js";
 import { MemberSource } from "../../packages/server/src/operations/backup/member-source.js";
+import { peersOf } from "../../packages/server/src/operations/backup/node-backup.js";
 import type { Member } from "../../packages/server/src/process/member/member.js";
 import { proposeOnce } from "../../packages/server/src/replication/consensus/proposals/propose-once.js";
 import { put } from "../support/rpc.js";
@@ -23,11 +24,12 @@ async function backedUpMember() {
   const logger = { info() {}, warn: (message: string) => warnings.push(message) };
   let running: { member: Member; parts: MemberParts; archiver: Archiver };
   const attach = (member: Member) =>
-    member.observe((parts) => {
+    member.observe((parts, link) => {
       const { clock } = parts.options;
       const source = new MemberSource(member, parts, BACKLOG_BYTES);
       const archive = new Archive({ target, key: undefined, clock });
-      const archiver = new Archiver({ archive, source, clock, logger, retentionMs: 3_600_000 });
+      const sides = { archive, source, peers: peersOf(member, parts, link) };
+      const archiver = new Archiver({ ...sides, clock, logger, retentionMs: 3_600_000 });
       running = { member, parts, archiver };
       return { onEntry: (entry) => source.onEntry(entry), stop: () => archiver.stop() };
     });

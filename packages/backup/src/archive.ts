@@ -69,6 +69,17 @@ export class Archive {
     this.#options.target.expectArchive?.();
   }
 
+  /** As `Target.mountPoint`; "" for a target that has none. */
+  async mountPoint(): Promise<string> {
+    const { target, signal } = this.#options;
+    return (await target.mountPoint?.(signal)) ?? "";
+  }
+
+  /** As `Target.expectMount`. */
+  expectMount(mountPoint: string): void {
+    this.#options.target.expectMount?.(mountPoint);
+  }
+
   /** The time by this machine's clock. */
   wallMs(): number {
     return this.#options.clock.wallMs();

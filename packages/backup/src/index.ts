@@ -22,3 +22,4 @@ export { openTarget } from "./target/open-target.js";
 export type { S3Options, Target } from "./target/target.js";
 export { Archiver } from "./write/archiver.js";
 export type { BackupSource, BaseStream } from "./write/source.js";
+export type { BackupPeers, BackupStanding } from "./write/stand-in.js";

@@ -69,6 +69,21 @@ test("removing objects removes empty folders, and nobody else's files", async ()
   expect(fs.readdirSync(join(root, "a"))).toEqual(["notes.txt"]);
 });
 
+test("a mount that only another member has is a failure, unless the archive is here", async () => {
+  const { root, target } = await opened();
+  const own = await target.mountPoint!();
+  expect(fs.statSync(own).dev).toBe(fs.statSync(join(root, "..")).dev);
+  target.expectMount!(own);
+  expect(await namesIn(target, { prefix: "" })).toEqual([]);
+  target.expectMount!(root);
+  await expect(target.create("a/1", BYTES)).rejects.toThrow(`another member has at ${root}`);
+  fs.mkdirSync(root);
+  await expect(target.readClock()).rejects.toThrow("mount its volume");
+  expect(fs.readdirSync(root)).toEqual([]);
+  fs.mkdirSync(join(root, ".partial"));
+  expect(await target.create("a/1", BYTES)).toBe("created");
+});
+
 test("a volume that is unmounted is a failure, too", async () => {
   const { root, target } = await opened();
   // A link to a mount point stands in for the mount. Nothing is written there.

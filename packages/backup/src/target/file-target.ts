@@ -27,6 +27,7 @@ const NO_LINKS = ["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"];
 const STAYS = ["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR", "EBUSY"];
 /** The errors of a network mount while its server is unreachable. */
 const TRANSIENT = /^E(IO|STALE|AGAIN|INTR|BUSY|TIMEDOUT|NOTCONN|REMOTEIO|CONN\w+|HOST\w+|NET\w+)$/;
+const HELD_BACKUP = "but held the cluster's backup";
 
 /**
  * A directory, usually on another machine's disk. An object is a file that only its owner can read.
@@ -49,6 +50,8 @@ export class FileTarget implements Target {
   #hasSeenMount = false;
   /** A writer leaves folders in the root. One without any is the mount point of their volume. */
   #wasWritten = false;
+  /** The deepest mount point that another member has reported, until this one has it too. */
+  #expectedMount = "";
   #device: number | undefined;
   #hasSwept = false;
   /** The directory of the last object. Its path is known to be durable. */
@@ -139,6 +142,14 @@ export class FileTarget implements Target {
     this.#wasWritten = true;
   }
 
+  mountPoint(signal?: AbortSignal): Promise<string> {
+    return this.#call("find its volume", signal, () => mountPointOf(this.#root));
+  }
+
+  expectMount(mountPoint: string): void {
+    if (mountPoint.length > this.#expectedMount.length) this.#expectedMount = mountPoint;
+  }
+
   close(): void {}
 
   /** @returns an unused path for a temporary file */
@@ -192,13 +203,23 @@ export class FileTarget implements Target {
 
   async #findRoot(): Promise<void> {
     const root = await unlessMissing(stat(this.#root));
+    if (this.#expectedMount !== "" && !(root !== undefined && (await this.#hasFolder()))) {
+      if ((await mountPointOf(this.#root)).length < this.#expectedMount.length) {
+        throw this.#noArchive(
+          `not on the volume that another member has at ${this.#expectedMount}`,
+        );
+      }
+    }
+    this.#expectedMount = "";
     if (root === undefined) {
-      if (this.#wasWritten) throw this.#noArchive("gone");
+      if (this.#wasWritten) throw this.#noArchive(`gone, ${HELD_BACKUP}`);
       if (this.#hasSeenRoot) throw new Error("the directory is gone; mount or create it again");
       return;
     }
     this.#hasSeenRoot = true;
-    if (this.#wasWritten && !(await this.#hasFolder())) throw this.#noArchive("without an archive");
+    if (this.#wasWritten && !(await this.#hasFolder())) {
+      throw this.#noArchive(`without an archive, ${HELD_BACKUP}`);
+    }
     if (root.dev === this.#device) return;
     // The kernel must resolve "..", so that a root that is a symbolic link is compared with the
     // parent of the link's target. `join` would only remove the last component of the path.
@@ -216,7 +237,7 @@ export class FileTarget implements Target {
   #noArchive(state: string): Error {
     const remedy = `run mkdir -p ${shellWord(join(this.#root, PARTIAL))} as the member's user`;
     return new Error(
-      `the directory is ${state}, but held this member's backup; mount its volume. To begin a new ` +
+      `the directory is ${state}; mount its volume. To begin a new ` +
         `archive there instead, ${remedy}`,
     );
   }
@@ -269,6 +290,16 @@ export class FileTarget implements Target {
       signal?.addEventListener("abort", onAbort, { once: true });
       const leaveQueue = this.#calls.tryAcquire() ? void run() : this.#calls.enqueue(run);
     });
+  }
+}
+
+/** The highest directory of the path that is on the same device as its deepest existing one. */
+async function mountPointOf(path: string): Promise<string> {
+  let device: number | undefined;
+  for (let at = path; ; at = dirname(at)) {
+    device ??= (await unlessMissing(stat(at)))?.dev;
+    if (at === dirname(at)) return at;
+    if (device !== undefined && device !== (await stat(dirname(at))).dev) return at;
   }
 }
 

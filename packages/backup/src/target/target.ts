@@ -35,6 +35,13 @@ export interface Target {
    * like an unmounted volume, fails from now on unless it finds a trace of one.
    */
   expectArchive?(): void;
+  /** The mount point of the file system that holds the archive, or would hold it. */
+  mountPoint?(signal?: AbortSignal): Promise<string>;
+  /**
+   * Says that another member has this `mountPoint`. The target fails from now on while it has
+   * neither that mount nor a trace of an archive, which the machine that exports the volume has.
+   */
+  expectMount?(mountPoint: string): void;
   close(): void;
 }
 

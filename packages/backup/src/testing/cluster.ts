@@ -7,6 +7,7 @@ import { verifyArchive } from "../read/verify.js";
 import { MemoryTarget } from "../target/memory-target.js";
 import { Archiver } from "../write/archiver.js";
 import type { BackupSource } from "../write/source.js";
+import type { BackupPeers } from "../write/stand-in.js";
 
 /** "txn" stands for a write that changes nothing. */
 const EFFECTS: Readonly<Record<string, EntryEffect>> = {
@@ -53,6 +54,7 @@ export class TestSite {
   retentionMs = 7 * 86_400_000;
   /** Makes each proposal unique. */
   proposals = 0;
+  lastMemberId = 0n;
 
   constructor(
     readonly target = new MemoryTarget(),
@@ -97,6 +99,8 @@ export class TestCluster {
   /** When each proposal was made, by its position in the log. */
   readonly proposedMs: number[] = [];
   leader: TestMember | undefined;
+  /** While true, and `leader` is undefined, a member that makes no backup leads. */
+  isLedByEtcd = false;
   term = 0;
 
   constructor(
@@ -147,6 +151,8 @@ export class TestCluster {
 /** What outlasts a member's restart: its disk, and a wall clock that may be wrong. */
 export class TestMachine {
   fs = new MemoryFileSystem();
+  /** What this machine finds at the URL, if that is not the site's archive. */
+  archive: Archive | undefined;
   readonly clock: Clock;
   readonly #trueClock: Clock;
   readonly #skews: { readonly afterMs: number; readonly skewMs: number }[] = [];
@@ -180,11 +186,15 @@ export class TestMachine {
 
 export class TestMember {
   readonly archiver: Archiver;
+  readonly id: bigint;
+  /** While true, it neither asks the other members nor responds to them. */
+  isCutOff = false;
   readonly logged: string[] = [];
   readonly rules = { release: "1", minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false };
   /** The first entry that the member still has, and the first that the archiver wants. */
   floor = 1;
   retained = 0;
+  catchUp = async (): Promise<void> => {};
 
   constructor(
     readonly cluster: TestCluster,
@@ -192,12 +202,15 @@ export class TestMember {
   ) {
     const { site } = cluster;
     const log = (message: string) => this.logged.push(message);
-    const { archive, retentionMs } = site;
+    const { retentionMs } = site;
+    const archive = machine.archive ?? site.archive;
+    this.id = ++site.lastMemberId;
     const { clock, fs } = machine;
     const stateFile = { fs, path: "/backup-state", isStale: false };
     const logger = { info: log, warn: log };
     const source = this.#source();
-    this.archiver = new Archiver({ archive, clock, retentionMs, logger, source, stateFile });
+    const sides = { archive, source, peers: this.#peers() };
+    this.archiver = new Archiver({ ...sides, clock, retentionMs, logger, stateFile });
     site.members.add(this);
   }
 
@@ -218,6 +231,28 @@ export class TestMember {
     return this.cluster.leader === this ? this.cluster.elect(next) : next;
   }
 
+  #peers(): BackupPeers {
+    const { cluster } = this;
+    const etcd = 1_000_000n;
+    const others = () =>
+      [...cluster.site.members].filter((one) => one.cluster === cluster && one !== this);
+    return {
+      ownId: this.id,
+      ids: () => others().map(({ id }) => id),
+      followed() {
+        const leader = cluster.leader?.id ?? (cluster.isLedByEtcd ? etcd : undefined);
+        return leader === undefined || leader === this.ownId
+          ? undefined
+          : { leader, term: cluster.term };
+      },
+      ask: async (id) => {
+        if (id === etcd) return "none";
+        const other = others().find((one) => one.id === id);
+        return this.isCutOff || other?.isCutOff ? undefined : other?.archiver.standing;
+      },
+    };
+  }
+
   #source(): BackupSource {
     const { cluster } = this;
     const applied = () => {
@@ -231,7 +266,7 @@ export class TestMember {
       },
       applied,
       leaderTerm: () => (cluster.leader === this ? cluster.term : undefined),
-      catchUp: async () => {},
+      catchUp: () => this.catchUp(),
       read: async (first, last) =>
         first < this.floor
           ? undefined

@@ -1,9 +1,10 @@
 import { describe, expect, test, vi } from "vitest";
+import { Archive } from "../archive.js";
 import { importKey } from "../format/key.js";
 import { type BaseId, parseName } from "../format/names.js";
 import { readCatalog } from "../read/catalog.js";
 import { MemoryTarget } from "../target/memory-target.js";
-import { startedSite, TestCluster, TestSite } from "../testing/cluster.js";
+import { startedSite, TestCluster, TestMachine, TestSite } from "../testing/cluster.js";
 import { FaultyTarget } from "../testing/faulty-target.js";
 import { timeRuns } from "./marks.js";
 
@@ -174,6 +175,105 @@ describe("a follower", () => {
     cluster.elect(leader);
     await site.run(1);
     await expectWhole(site, cluster);
+  });
+});
+
+describe("a member without the volume", () => {
+  test("hears of the others' mount before it begins the first timeline", async () => {
+    const site = new TestSite(Object.assign(new MemoryTarget(), { mountPoint: async () => "/v" }));
+    const cluster = new TestCluster(site);
+    cluster.start();
+    const empty = Object.assign(new MemoryTarget(), {
+      expectMount(mountPoint: string) {
+        empty.isDown ||= mountPoint === "/v";
+      },
+    });
+    const machine = new TestMachine(site.clock);
+    machine.archive = new Archive({ ...site, target: empty });
+    await site.run(1);
+    const { archiver } = cluster.elect(cluster.start(machine));
+    await cluster.load(3);
+    expect([empty.objects.size, archiver.status.lastError]).toEqual([0, expect.any(String)]);
+  });
+
+  test.each(["the leader", "a leader that is gone"])(
+    "hears of the archive from %s",
+    async (who) => {
+      const { site, cluster, leader } = await startedSite();
+      const empty = Object.assign(new MemoryTarget(), {
+        expectArchive() {
+          empty.isDown = true;
+        },
+      });
+      const machine = new TestMachine(site.clock);
+      machine.archive = new Archive({ ...site, target: empty });
+      let member = cluster.start(machine);
+      if (who !== "the leader") {
+        await site.run(2);
+        for (const each of [leader, member]) await each.kill();
+        member = member.revive();
+      }
+      cluster.elect(member);
+      await cluster.load(5);
+      const { revision, lastError } = member.archiver.status;
+      expect([empty.objects.size, revision, lastError]).toEqual([0, 0, expect.any(String)]);
+    },
+  );
+});
+
+describe("while the leader makes no backup", () => {
+  function followers(site: TestSite) {
+    const cluster = Object.assign(new TestCluster(site), { isLedByEtcd: true, term: 1 });
+    const members = [cluster.start(), cluster.start(), cluster.start()] as const;
+    return { cluster, members, active: () => members.map(({ archiver }) => archiver.isActive) };
+  }
+
+  test("one follower uploads, and hands the timeline on", async () => {
+    const site = new TestSite();
+    const { cluster, members, active } = followers(site);
+    await cluster.load(5);
+    expect(active()).toEqual([true, false, false]);
+    await expectWhole(site, cluster);
+    members[0].isCutOff = true;
+    await cluster.load(5);
+    expect(active()).toEqual([true, true, false]);
+    members[0].isCutOff = false;
+    await cluster.load(3);
+    expect(active()).toEqual([true, false, false]);
+    await members[0].kill();
+    await cluster.load(5);
+    await expectWhole(site, cluster);
+    cluster.elect(members[2]);
+    await cluster.load(3);
+    expect(active().slice(1)).toEqual([false, true]);
+    await expectWhole(site, cluster);
+    expect(await timelinesOf(site)).toHaveLength(1);
+  });
+
+  test("two that were chosen together begin one timeline", async () => {
+    const site = new TestSite();
+    const { cluster, members, active } = followers(site);
+    members[0].isCutOff = true;
+    await site.run(1);
+    members[0].isCutOff = false;
+    await cluster.load(5);
+    expect([active(), (await timelinesOf(site)).length]).toEqual([[true, false, false], 1]);
+    await expectWhole(site, cluster);
+  });
+
+  test("one that lags behind another's upload continues its timeline", async () => {
+    const { site, cluster, leader } = await startedSite();
+    await cluster.load(3);
+    await leader.kill();
+    const unapplied = cluster.log.splice(-2);
+    const next = cluster.start();
+    Object.assign(cluster, { leader: next, term: 2 });
+    // The upload lands between the first ReadIndex and the listing.
+    next.catchUp = vi
+      .fn(async () => void cluster.log.push(...unapplied.splice(0)))
+      .mockResolvedValueOnce(undefined);
+    await site.run(3);
+    expect([unapplied, (await timelinesOf(site)).length]).toEqual([[], 1]);
   });
 });
 

@@ -7,6 +7,13 @@ import { type Head, headOfBase, type Located, locate } from "./locate.js";
 import { Marks } from "./marks.js";
 import { applyRetention } from "./retention.js";
 import type { BackupSource } from "./source.js";
+import {
+  askPeers,
+  type BackupPeers,
+  type BackupStanding,
+  type PeerStanding,
+  StandIn,
+} from "./stand-in.js";
 import { StateFile, type StateFileOptions } from "./state-file.js";
 import { BackupStatus } from "./status.js";
 import { uploadBase } from "./upload-base.js";
@@ -15,6 +22,7 @@ import { type Interruption, WindowWriter, type WindowWriterOptions } from "./win
 export interface ArchiverOptions extends StateFileOptions {
   readonly archive: Archive;
   readonly source: BackupSource;
+  readonly peers: BackupPeers;
 }
 
 /**
@@ -22,7 +30,7 @@ export interface ArchiverOptions extends StateFileOptions {
  * leadership, or when its window ends.
  */
 interface Session {
-  /** The term in which this member leads; undefined for a follower. */
+  /** The term in which this member leads or stands in; undefined for any other follower. */
   readonly term: Term | undefined;
   readonly controller: AbortController;
   writer?: WindowWriter;
@@ -40,7 +48,8 @@ interface Session {
  *
  * The leader finds the end of its cluster's timeline, and appends segments to it. If it can't
  * continue that timeline, it begins a new window with a base. A follower only checks where the
- * archive ends, so that it keeps the entries that it would need as the next leader.
+ * archive ends, so that it keeps the entries that it would need as the next leader. If the leader
+ * makes no backup, one follower stands in, and counts as the leader here.
  *
  * A failure of the backup never affects the member.
  */
@@ -50,7 +59,9 @@ export class Archiver {
   readonly #marks = new Marks();
   readonly #foreign = new Set<string>();
   readonly #state: StateFile;
+  readonly #standIn: StandIn;
   readonly #timer: Timer;
+  readonly #stopped = new AbortController();
   #session = newSession(undefined);
   /** The archive's end, as last seen. */
   #head: Head | undefined;
@@ -60,17 +71,22 @@ export class Archiver {
   #begun: string | undefined;
   /** A wall-clock time. Any unfinished base that began before it is no longer being uploaded. */
   #abandonedBeforeMs = 0;
+  #mountPoint = "";
   #logJob: Promise<void> | undefined;
   #maintenanceJob: Promise<void> | undefined;
   #retentionJob: Promise<void> | undefined;
   #retaining: Promise<void> | undefined;
+  #peersJob: Promise<void> | undefined;
 
   constructor(options: ArchiverOptions) {
     const { clock, logger } = options;
     this.#options = options;
     this.status = new BackupStatus(clock, logger);
     this.#state = new StateFile(options);
+    this.#standIn = new StandIn(options.peers);
     this.#timer = clock.every(backupLimits.shipIntervalMs, () => this.#tick());
+    // The first leader may ask for the mount point before this member's first tick.
+    this.#beginPeersJob();
   }
 
   /** The age of the oldest entry that is not known to be archived. */
@@ -82,12 +98,20 @@ export class Archiver {
     return this.#session.term !== undefined;
   }
 
+  get standing(): BackupStanding {
+    const { archive, source, peers } = this.#options;
+    const { url } = archive;
+    const term = source.applied() === undefined ? 0 : (peers.followed()?.term ?? 0);
+    const hasArchive = this.#state.url === url;
+    return { url, hasArchive, mountPoint: this.#mountPoint, isActive: this.isActive, term };
+  }
+
   /** Stops the backup. A leader first uploads its last entries, for up to `stopTimeoutMs`. */
   async stop(): Promise<void> {
     const { source, clock } = this.#options;
     this.#timer.clear();
     // A member may stop before any tick has seen it lead, as that of a short program does.
-    if (source.leaderTerm() !== undefined) this.#noticeLeadership();
+    if (this.#uploaderTerm() !== undefined) this.#noticeLeadership();
     const session = this.#session;
     const { controller } = session;
     const timer = clock.after(backupLimits.stopTimeoutMs, () => controller.abort());
@@ -99,6 +123,7 @@ export class Archiver {
     }
     timer.clear();
     controller.abort();
+    this.#stopped.abort();
     await this.settled();
     await this.#state.flush();
   }
@@ -110,7 +135,8 @@ export class Archiver {
 
   /** Resolves when the jobs that are running now have ended. */
   async settled(): Promise<void> {
-    await Promise.all([this.#logJob, this.#maintenanceJob, this.#retentionJob, this.#retaining]);
+    const jobs = [this.#logJob, this.#maintenanceJob, this.#retentionJob];
+    await Promise.all([...jobs, this.#retaining, this.#peersJob]);
   }
 
   #tick(): void {
@@ -126,6 +152,7 @@ export class Archiver {
     this.#retaining ??= this.#retain().finally(() => {
       this.#retaining = undefined;
     });
+    this.#beginPeersJob();
     if (clock.nowMs() >= session.logDueMs && source.applied() !== undefined) {
       this.#logJob ??= this.#runLog(session).finally(() => {
         this.#logJob = undefined;
@@ -146,9 +173,39 @@ export class Archiver {
     }
   }
 
+  #uploaderTerm(): Term | undefined {
+    return this.#options.source.leaderTerm() ?? this.#standIn.term;
+  }
+
+  #beginPeersJob(): void {
+    this.#peersJob ??= unlessAborted(this.#consultPeers(), this.#stopped.signal).finally(() => {
+      this.#peersJob = undefined;
+    });
+  }
+
+  async #consultPeers(): Promise<void> {
+    await this.#state.loaded;
+    if (!this.standing.hasArchive) {
+      // The uploads and the follower's checks report a target that fails.
+      this.#mountPoint = await this.#options.archive.mountPoint().catch(() => "");
+    }
+    const { standing } = this;
+    await Promise.all([this.#standIn.choose(standing), standing.hasArchive || this.#askPeers()]);
+  }
+
+  /** A member without the volume sees an empty directory. Only the others can tell it better. */
+  async #askPeers(): Promise<PeerStanding[]> {
+    const { archive, peers } = this.#options;
+    const standings = await askPeers(peers, archive.url);
+    for (const { mountPoint } of standings) archive.expectMount(mountPoint);
+    const isKnown = standings.some(({ hasArchive }) => hasArchive);
+    if (isKnown && !this.#stopped.signal.aborted) this.#state.heardOf(archive.url);
+    return standings;
+  }
+
   /** Begins a new session if the member has gained or lost leadership, or leads in another term. */
   #noticeLeadership(): void {
-    const term = this.#options.source.leaderTerm();
+    const term = this.#uploaderTerm();
     if (term === this.#session.term) return;
     this.#gapReason = undefined;
     this.status.forgetLeadership();
@@ -227,7 +284,11 @@ export class Archiver {
   }
 
   async #lead(session: Session): Promise<void> {
-    session.writer ??= new WindowWriter(this.#contextOf(session), await this.#takeOver(session));
+    if (session.writer === undefined) {
+      const start = await this.#takeOver(session);
+      if (start === undefined) return;
+      session.writer = new WindowWriter(this.#contextOf(session), start);
+    }
     const { writer } = session;
     session.timeline = timelineOf(writer.head.window);
     let interruption: Interruption | undefined = writer.interruption;
@@ -245,11 +306,18 @@ export class Archiver {
 
   /**
    * Finds where a new leader continues the archive. If it can't continue, it begins a new window.
+   * @returns undefined if that must wait for another member
    */
-  async #takeOver(session: Session): Promise<{ head: Head; isNew: boolean }> {
+  async #takeOver(session: Session): Promise<{ head: Head; isNew: boolean } | undefined> {
     const { source, logger } = this.#options;
     await source.catchUp(session.controller.signal);
-    const located = await this.#locate(session);
+    let located = await this.#locate(session);
+    if (located.kind !== "found" || this.#gapReason !== undefined) {
+      // A member that still uploads may be about to complete the first base of a new window.
+      const others = (await unlessAborted(this.#askPeers(), session.controller.signal)) ?? [];
+      if (others.some(({ isActive }) => isActive)) return undefined;
+      if (others.length > 0 || this.standing.hasArchive) located = await this.#locate(session);
+    }
     if (located.kind === "found" && this.#gapReason === undefined) {
       const { window, index } = located.head;
       logger.info("continuing the backup", { timeline: timelineOf(window), index });
@@ -258,7 +326,7 @@ export class Archiver {
     // Leadership is confirmed again before a new window begins. To a leader that was deposed
     // meanwhile, its successor's uploads look like another history.
     await source.catchUp(session.controller.signal);
-    if (source.leaderTerm() !== session.term) session.controller.abort();
+    if (this.#uploaderTerm() !== session.term) session.controller.abort();
     session.controller.signal.throwIfAborted();
     return { head: await this.#beginWindow(session, located), isNew: true };
   }
@@ -304,7 +372,9 @@ export class Archiver {
     const known = this.#head && timelineOf(this.#head.window);
     const trustsKnown = session.term === undefined;
     const knowledge = { known, trustsKnown, proven: this.#state.end, foreign: this.#foreign };
-    return locate({ ...this.#contextOf(session), ...knowledge });
+    const { signal } = session.controller;
+    const catchUp = async () => (trustsKnown ? undefined : this.#options.source.catchUp(signal));
+    return locate({ ...this.#contextOf(session), ...knowledge, catchUp });
   }
 
   #progressed({ head, isRestorable, interruption }: WindowWriter): void {
@@ -333,4 +403,13 @@ export class Archiver {
 function newSession(term: Term | undefined): Session {
   const controller = new AbortController();
   return { term, controller, logDueMs: 0, maintenanceDueMs: 0, retentionDueMs: 0 };
+}
+
+/** Resolves to undefined as soon as `signal` is aborted. */
+function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal) {
+  const { promise: aborted, resolve } = Promise.withResolvers<undefined>();
+  const onAbort = () => resolve(undefined);
+  if (signal.aborted) onAbort();
+  signal.addEventListener("abort", onAbort);
+  return Promise.race([work, aborted]).finally(() => signal.removeEventListener("abort", onAbort));
 }

@@ -61,6 +61,8 @@ export interface LocateOptions {
    * Accepts the known timeline without comparing it with the member's log. Only a follower sets it.
    */
   readonly trustsKnown: boolean;
+  /** Is called before a timeline that is ahead of this member is passed over. */
+  readonly catchUp: () => Promise<void>;
   /** Timelines of other histories. This call skips them, and adds those that it finds. */
   readonly foreign: Set<string>;
 }
@@ -97,10 +99,11 @@ export async function locate(options: LocateOptions): Promise<Located> {
  * @returns undefined if the window's first base was never completed
  */
 async function examine(
-  { archive, source, known, proven, trustsKnown, foreign }: LocateOptions,
+  options: LocateOptions,
   name: string,
   from: LogIndex | undefined,
 ): Promise<Located | undefined> {
+  const { archive, source, known, proven, trustsKnown, foreign } = options;
   const window = await readWindow(archive, name, from);
   if (window === undefined) return undefined;
   const { timeline } = window;
@@ -116,7 +119,12 @@ async function examine(
     return { kind: "gap", timeline, reason: error.message };
   }
   if (trustsKnown && timeline === known) return { kind: "found", head };
-  if (Math.max(head.index, head.base.mark.index) > applied) return { kind: "none" };
+  const end = Math.max(head.index, head.base.mark.index);
+  if (end > applied) {
+    // Another member of this cluster may have uploaded meanwhile.
+    await options.catchUp();
+    return end > (source.applied()?.index ?? 0) ? { kind: "none" } : examine(options, name, from);
+  }
   const [entry] = (await source.read(head.index, head.index)) ?? [];
   const isProven = proven?.timeline === timeline && proven.index === head.index;
   if (entry === undefined && !isProven) {

@@ -32,7 +32,7 @@ export interface StateFileOptions {
 }
 
 interface State {
-  /** The target that `end` was seen at. */
+  /** The target at which this member, or another one, has seen the archive. */
   url?: string;
   end: ProvenEnd | undefined;
   /** How long the member has run, over all its starts, by the monotonic clock. */
@@ -109,6 +109,13 @@ export class StateFile {
     void this.#saveIfDue();
   }
 
+  /** Records that another member knows of an archive at this URL. */
+  heardOf(url: string): void {
+    if (url === this.#state.url) return;
+    this.#state.url = url;
+    this.#saveDueMs = 0;
+  }
+
   /** Advances the uptime, and saves the state if that is due. Call it about once a second. */
   tick(): void {
     const { clock, retentionMs } = this.#options;
@@ -155,7 +162,7 @@ export class StateFile {
   async #saveIfDue(): Promise<void> {
     const { clock, stateFile, retentionMs } = this.#options;
     const isDue = this.#saving === undefined && clock.nowMs() >= this.#saveDueMs;
-    if (!isDue || stateFile === undefined || this.#state.end === undefined) return;
+    if (!isDue || stateFile === undefined || !(this.#state.url ?? this.#state.end)) return;
     this.#saveDueMs = clock.nowMs() + Math.min(backupLimits.stateSaveIntervalMs, retentionMs / 10);
     this.#saving = this.#write(stateFile).catch((error: unknown) => this.#warn("save", error));
     await this.#saving;

@@ -1,7 +1,19 @@
 import { join } from "node:path";
 import type { View } from "@kvorum/backends";
-import type { AppliedState, ApplyRules, BackupSource, BaseStream } from "@kvorum/backup";
-import { equalBytes, type LogIndex, type MainRevision, type Term } from "@kvorum/base";
+import type {
+  AppliedState,
+  ApplyRules,
+  BackupSource,
+  BackupStanding,
+  BaseStream,
+} from "@kvorum/backup";
+import {
+  equalBytes,
+  type LogIndex,
+  type MainRevision,
+  type MemberId,
+  type Term,
+} from "@kvorum/base";
 import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
@@ -13,6 +25,7 @@ import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.js";
 import { sendStore } from "../../data-dir/snapshot/send-store.js";
 import { listSegments } from "../../data-dir/wal/read-wal.js";
 import type { Consensus } from "../../replication/consensus/consensus.js";
+import type { PeerLink } from "../../replication/link/peer-link.js";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
 import type { RevisionTimes } from "../diagnostics/times/revision-times.js";
 import { AppliedEntries } from "./applied-entries.js";
@@ -23,17 +36,20 @@ const NO_DATA = new Uint8Array(0);
 
 /** What the backup uses of a running member. */
 export interface BackedUpMember {
+  readonly id: MemberId;
   readonly consensus: Consensus;
   readonly revisionTimes: RevisionTimes;
   noticeCorruption(error: unknown): void;
   /** Sets the observer that is told of each entry before it is applied, and stops with the member. */
-  observe(create: (parts: MemberParts) => EntryObserver): void;
+  observe(create: (parts: MemberParts, peers: PeerLink) => EntryObserver): void;
 }
 
 /** Follows a member's entries. */
 export interface EntryObserver {
   /** Called just before each entry is applied. */
   onEntry(entry: Entry): void;
+  /** What the member tells its peers of its backup. */
+  standing?(): BackupStanding;
   /** Called when the member stops: after the last client's call, and while it may still lead. */
   stop(): Promise<void>;
 }

@@ -1,8 +1,9 @@
-import { Archive, Archiver, openTarget, readKeyFile } from "@kvorum/backup";
+import { Archive, Archiver, type BackupPeers, openTarget, readKeyFile } from "@kvorum/backup";
 import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberParts } from "../../boot/open-member.js";
 import { memberPath } from "../../data-dir/data-dir-paths.js";
+import type { PeerLink } from "../../replication/link/peer-link.js";
 import type { BackupConfig } from "../../shared/config/backup-config.js";
 import type { Logger } from "../../shared/observe/logger.js";
 import type { MetricFamily, MetricType } from "../../shared/observe/metric-family.js";
@@ -44,17 +45,36 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
     families: backupFamilies(() => running),
     repairSource: archiveSource(new Archive({ target, key, clock: nodeClock, onRetry })),
     attach: (member) =>
-      member.observe((parts) => {
+      member.observe((parts, link) => {
         const source = new MemberSource(member, parts, backlogBytesMax);
         const stateFile = stateFileOf(parts);
-        const options = { archive, source, stateFile, logger, retentionMs };
+        const peers = peersOf(member, parts, link);
+        const options = { archive, source, peers, stateFile, logger, retentionMs };
         const archiver = new Archiver({ ...options, clock: nodeClock });
         running = archiver;
         return {
           onEntry: (entry) => source.onEntry(entry),
+          standing: () => archiver.standing,
           stop: () => archiver.stop().finally(() => target.close()),
         };
       }),
+  };
+}
+
+/** The other members, as the archiver sees them. */
+export function peersOf(
+  { id: ownId, consensus }: BackedUpMember,
+  { cluster }: MemberParts,
+  link: PeerLink,
+): BackupPeers {
+  return {
+    ownId,
+    ids: () => cluster.members().flatMap(({ id }) => (id === ownId ? [] : [id])),
+    followed() {
+      const { leader, term } = consensus.node;
+      return leader === 0n || leader === ownId ? undefined : { leader, term };
+    },
+    ask: (id) => link.backupStandingOf(id),
   };
 }
 

@@ -240,8 +240,8 @@ export class Member {
   }
 
   /** Call it from `onOpened`, before the first entry is applied. A member has one observer. */
-  observe(create: (parts: MemberParts) => EntryObserver): void {
-    this.#observer = create(this.#parts);
+  observe(create: (parts: MemberParts, peers: PeerLink) => EntryObserver): void {
+    this.#observer = create(this.#parts, this.#peers);
   }
 
   status(): StatusFacts {
@@ -377,6 +377,7 @@ export class Member {
       received: this.#received,
       guard: this.#history.guard,
       membership: () => this.#membership.membership,
+      backupStanding: () => this.#observer?.standing?.(),
       sponsor: () => this.joinAndLeave.sponsor,
       storageVersion: () => this.maintenance.storageVersion(),
       onRemoved: () => this.#removed(),

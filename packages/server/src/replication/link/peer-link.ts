@@ -44,6 +44,7 @@ export interface PeerLinkOptions extends Omit<PeerResponderOptions, "consensus" 
   readonly capacityBytes: () => number;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
+  readonly backupStanding: PeerHost["backupStanding"];
   readonly sponsor: PeerHost["sponsor"];
   /** The others say that this member was removed for good. */
   readonly onRemoved: () => void;
@@ -102,6 +103,7 @@ export class PeerLink implements Peers {
         dropSnapshot: (message) => this.#snapshots.drop(message),
         donate: (request, coding) => this.#donor.respond(request, coding),
         capacityBytes: options.capacityBytes,
+        backupStanding: options.backupStanding,
         sponsor: options.sponsor,
         onRemoved,
         members: () => responder().members(),
@@ -174,6 +176,12 @@ export class PeerLink implements Peers {
   capacityOf(id: MemberId): Promise<number | "untold" | undefined> {
     const { peerClient } = this.#options.member;
     return this.#ask(id, (at) => peerClient.getCapacity({ ...at, kept: this.#kept }));
+  }
+
+  /** See `PeerClient.getBackupStanding`; undefined also if the member does not respond. */
+  backupStandingOf(id: MemberId) {
+    const { peerClient } = this.#options.member;
+    return this.#ask(id, (at) => peerClient.getBackupStanding({ ...at, kept: this.#kept }));
   }
 
   async promoteAtLeader(

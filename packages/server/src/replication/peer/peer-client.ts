@@ -152,6 +152,28 @@ export class PeerClient {
     return typeof bytes === "number" && bytes > 0 ? bytes : Infinity;
   }
 
+  /**
+   * As `PeerHost.backupStanding`; "none" if the member makes no backup, as etcd doesn't.
+   * @returns undefined for Kvorum 0.5.0, which doesn't tell
+   */
+  async getBackupStanding(target: Target) {
+    const get = (path: string) => this.#call(target, { path, method: "GET", headers: {} });
+    const response = await get("/members/backup");
+    // Only Kvorum has the repair's endpoint.
+    if (response.status === 404)
+      return (await get(REPAIR_PATH)).status === 404 ? "none" : undefined;
+    if (response.status !== 200) throw refused(response);
+    const { url, mountPoint, hasArchive, isActive, term } = parseObject(response.body);
+    if (typeof url !== "string") return "none";
+    return {
+      url,
+      mountPoint: String(mountPoint),
+      hasArchive: hasArchive === true,
+      isActive: isActive === true,
+      term: Number(term),
+    };
+  }
+
   /** @param target at a client URL */
   async getMetrics(target: Target): Promise<string> {
     return (await this.#get(target, "/metrics")).body.toString("utf8");

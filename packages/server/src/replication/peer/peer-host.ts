@@ -38,6 +38,8 @@ export interface PeerHost extends PeerQueries {
   donate(request: RepairRequest, coding: Coding): DonorResponse;
   /** How many bytes of records fit into this member's quota; infinity while it is far from it. */
   capacityBytes(): number;
+  /** Undefined if this member makes no backup. It is sent as JSON. */
+  backupStanding(): object | undefined;
   /** Undefined if this member runs without --join. */
   sponsor(): PeerSponsor | undefined;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */

@@ -38,6 +38,7 @@ export class RecordingHost implements PeerHost {
   };
   sponsor: PeerHost["sponsor"] = () => undefined;
   version: PeerHost["version"] = () => ({ cluster: "3.7.0", storage: "3.7.0" });
+  backupStanding: PeerHost["backupStanding"] = () => undefined;
   capacityBytes: PeerHost["capacityBytes"] = () => Infinity;
 
   step(message: Message): void {

@@ -18,6 +18,7 @@ type QueryHandler = (parts: HandlerParts, exchange: Exchange) => void | Promise<
 const HANDLERS: ReadonlyMap<string, QueryHandler> = new Map<string, QueryHandler>([
   ["/raft/probing", serveProbe],
   ["/members", serveMembers],
+  ["/members/backup", serveBackup],
   ["/members/capacity", serveCapacity],
   ["/members/hashkv", serveHashKv],
   [JOIN_PATH, serveJoin],
@@ -241,6 +242,11 @@ async function serveDowngrade({ local, host }: HandlerParts, exchange: Exchange)
   const result = await host.downgradeEnabled();
   if (result.kind === "known") respond(response, "text/plain", String(result.enabled));
   else respondError(response, 500, `failed linearized read: ${result.reason}`);
+}
+
+function serveBackup({ host }: HandlerParts, exchange: Exchange): void {
+  if (refuseMethod(exchange, "GET")) return;
+  respond(exchange.response, "application/json", JSON.stringify(host.backupStanding() ?? {}));
 }
 
 /** JSON writes infinity as null. */
