@@ -114,6 +114,8 @@ export async function buildFromReceived(
   const mark = (await readReceivedMarks(context)).find((found) => found.index === index);
   if (mark !== undefined) {
     const directory = join(dataDir.memberDirectory, mark.name);
+    // Opening it would create an empty store, which the next start would refuse as unnamed.
+    if ((await fs.stat(directory)) === undefined) throw missingDatabase(directory);
     const backend = await engine.open({ directory, warn });
     // The engine has created an empty store, e.g. if an older release removed this as a leftover.
     if (readPosition((bucket, key) => backend.get(bucket, key)).index === 0) {
