@@ -21,7 +21,7 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
     {
       what: "The database has reached its quota, so the cluster takes no writes.",
       remedy:
-        "Delete or compact what is not needed, defragment each member, then disarm the alarm on the Cluster page.",
+        "Delete or compact what is not needed. If the alarm then stays, defragment each member and disarm it on the Cluster page.",
     },
   ],
   [

@@ -111,7 +111,7 @@ function Members({ response, isOld, refresh }: MembersProps) {
 
 const MEANINGS: Readonly<Record<RaisedAlarm["alarm"], string>> = {
   NOSPACE:
-    "has reached its quota, so the cluster takes no writes. Delete what is not needed, compact, defragment each member, then disarm the alarm.",
+    "has reached its quota, so the cluster takes no writes. Delete what is not needed, and compact. If the alarm then stays, defragment each member and disarm it.",
   CORRUPT:
     "has data that differs from the other members', so the cluster refuses reads and writes. Replace this member, then disarm the alarm.",
 };

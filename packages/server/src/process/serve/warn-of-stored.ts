@@ -29,7 +29,7 @@ export function warnOfStored({ id, cluster, store }: Member, config: Config, log
 }
 
 const ALARM =
-  "the store has an alarm, which refuses writes; once its cause is gone, run `kvorumctl alarm disarm`";
+  "the store has an alarm, which refuses writes; if it outlasts its cause, run `kvorumctl alarm disarm`";
 
 const EMPTY_KEY =
   "a role has a permission with an empty key, which allows nothing here but does in Kvorum's " +
