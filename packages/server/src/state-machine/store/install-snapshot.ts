@@ -13,6 +13,7 @@ import {
   removeMark,
 } from "../../data-dir/received-marks.js";
 import { removeLargeFile } from "../../data-dir/remove-large-file.js";
+import { removeStore } from "../../data-dir/remove-store.js";
 import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
 import { GrowingFile } from "../../data-dir/snapshot/growing-file.js";
 import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.js";
@@ -114,12 +115,13 @@ export async function buildFromReceived(
   const mark = (await readReceivedMarks(context)).find((found) => found.index === index);
   if (mark !== undefined) {
     const directory = join(dataDir.memberDirectory, mark.name);
-    // Opening it would create an empty store, which the next start would refuse as unnamed.
-    if ((await fs.stat(directory)) === undefined) throw missingDatabase(directory);
+    const wasThere = (await fs.stat(directory)) !== undefined;
     const backend = await engine.open({ directory, warn });
     // The engine has created an empty store, e.g. if an older release removed this as a leftover.
     if (readPosition((bucket, key) => backend.get(bucket, key)).index === 0) {
       await backend.close();
+      // The next start would refuse that store, since engine.json doesn't name it.
+      if (!wasThere) await removeStore({ fs, directory });
       throw missingDatabase(directory);
     }
     checkPosition(backend, index);
