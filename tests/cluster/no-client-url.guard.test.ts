@@ -31,6 +31,7 @@ test("an emptied member that starts first elects no member that lacks a write", 
   await members[1]!.stop();
   await members[0]!.stop();
   cluster.wipe(1);
+  cluster.logs[1] = "";
   void cluster.start(1, { flags });
   await expect.poll(() => cluster.logs[1]).toContain("starting local member");
   const behind = cluster.start(2, { flags });
