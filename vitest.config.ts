@@ -2,10 +2,10 @@ import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { WORKSPACE_ENTRIES } from "./scripts/package/workspace-entries.mjs";
-import { DEADLINE_MS } from "./tests/support/deadline.js";
-import { ListSkips } from "./tests/support/list-skips.js";
-import { SlowestFirst } from "./tests/support/slowest-first.js";
-import { filesLeftOut, ISOLATED, tierOf } from "./tests/support/tiers.js";
+import { DEADLINE_MS } from "./tests/support/deadline.ts";
+import { ListSkips } from "./tests/support/list-skips.ts";
+import { SlowestFirst } from "./tests/support/slowest-first.ts";
+import { filesLeftOut, ISOLATED, tierOf } from "./tests/support/tiers.ts";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 

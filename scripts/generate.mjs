@@ -32,7 +32,7 @@ function patched(generated) {
     .replace(/(writer\.uint32\(\d+\))\.(u?int64)\(BigInt\((.*)\)\);/g, 'writeNumber($1, "$2", $3);')
     .replaceAll("new Uint8Array(0)", "NO_BYTES");
   const used = ["readNumber", "writeNumber"].filter((helper) => text.includes(`${helper}(`));
-  const imports = used.length > 0 ? `import { ${used.join(", ")} } from "../int64.js";\n` : "";
+  const imports = used.length > 0 ? `import { ${used.join(", ")} } from "../int64.ts";\n` : "";
   const constant = text.includes("NO_BYTES") ? "const NO_BYTES = new Uint8Array(0);\n" : "";
   return text
     .replace(/import \{ BinaryReader.*\n/, (line) => line + imports)

@@ -2,10 +2,10 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
-import { isInSource, quotationsOf } from "./support/quotations.js";
-import { commandNames, flagNames } from "./support/reference/flags-page.js";
-import { allMetrics } from "./support/reference/metrics-page.js";
-import { shippedSources } from "./support/source-texts.js";
+import { isInSource, quotationsOf } from "./support/quotations.ts";
+import { commandNames, flagNames } from "./support/reference/flags-page.ts";
+import { allMetrics } from "./support/reference/metrics-page.ts";
+import { shippedSources } from "./support/source-texts.ts";
 
 /** The pages as a test: what they link to, name and quote must be there. */
 

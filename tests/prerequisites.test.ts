@@ -2,17 +2,17 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { whyNoHistory } from "./released/previous-release.js";
-import { findApiServer } from "./support/api-server.js";
-import { whyNoCertificates } from "./support/cluster-certificates.js";
-import { diskEngines } from "./support/engines.js";
-import { findV2Etcd, isBefore37 } from "./support/etcd-release.js";
-import { whyNoPatroni } from "./support/patroni.js";
-import { powerFileSystems } from "./support/power-disk.js";
-import { findEtcd, findOnPath } from "./support/processes.js";
-import { whyNoPrometheus } from "./support/prometheus.js";
-import { whyNoS3 } from "./support/s3-server.js";
-import { noBrowser } from "./ui/support.js";
+import { whyNoHistory } from "./released/previous-release.ts";
+import { findApiServer } from "./support/api-server.ts";
+import { whyNoCertificates } from "./support/cluster-certificates.ts";
+import { diskEngines } from "./support/engines.ts";
+import { findV2Etcd, isBefore37 } from "./support/etcd-release.ts";
+import { whyNoPatroni } from "./support/patroni.ts";
+import { powerFileSystems } from "./support/power-disk.ts";
+import { findEtcd, findOnPath } from "./support/processes.ts";
+import { whyNoPrometheus } from "./support/prometheus.ts";
+import { whyNoS3 } from "./support/s3-server.ts";
+import { noBrowser } from "./ui/support.ts";
 
 /**
  * Tests skip where the machine lacks what they need. CI installs all that is listed here and sets

@@ -1,9 +1,9 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { FLAGS as BENCH_FLAGS } from "../bench/src/commands/command-line/flags.js";
-import { helpText as benchHelp } from "../bench/src/commands/command-line/program.js";
-import { flagNames, flagsPage } from "./support/reference/flags-page.js";
-import { metricsPage } from "./support/reference/metrics-page.js";
-import { shippedSources, stringsOf } from "./support/source-texts.js";
+import { FLAGS as BENCH_FLAGS } from "../bench/src/commands/command-line/flags.ts";
+import { helpText as benchHelp } from "../bench/src/commands/command-line/program.ts";
+import { flagNames, flagsPage } from "./support/reference/flags-page.ts";
+import { metricsPage } from "./support/reference/metrics-page.ts";
+import { shippedSources, stringsOf } from "./support/source-texts.ts";
 
 /** The pages in docs/reference are file snapshots of this test, which `--update` rewrites. */
 

@@ -3,8 +3,8 @@ import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test, vi } from "vitest";
 import { WORKSPACE_ENTRIES } from "../scripts/package/workspace-entries.mjs";
-import { DEADLINE_MS } from "./support/deadline.js";
-import { ISOLATED } from "./support/tiers.js";
+import { DEADLINE_MS } from "./support/deadline.ts";
+import { ISOLATED } from "./support/tiers.ts";
 
 /** The house style as a test: the import graph, sizes, names, and what only adapters may touch. */
 
@@ -163,8 +163,7 @@ function importsOf(source: Source): string[] {
 function filesImportedBy(source: Source): string[] {
   return importsOf(source)
     .filter((name) => name.startsWith("."))
-    .map((name) => relative(root, join(root, source.path, "..", name)).replace(/\.js$/, ".ts"))
-    .map((path) => (existsSync(join(root, path)) ? path : `${path}x`));
+    .map((name) => relative(root, join(root, source.path, "..", name)));
 }
 
 /** The lines that are no comments. */

@@ -1,7 +1,7 @@
-import { BenchError } from "./bench-error.js";
-import { findWorkloads } from "./workloads/catalogue.js";
-import type { Share, TeamMessage } from "./workloads/generators/generator-team.js";
-import type { Team } from "./workloads/workload.js";
+import { BenchError } from "./bench-error.ts";
+import { findWorkloads } from "./workloads/catalogue.ts";
+import type { Share, TeamMessage } from "./workloads/generators/generator-team.ts";
+import type { Team } from "./workloads/workload.ts";
 
 /** A generator process: runs the one share that its parent sends, responds, and ends. */
 process.once("message", async (share: Share) => {

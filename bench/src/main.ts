@@ -3,8 +3,8 @@ import {
   reportCrashesWithSourceLines,
   withManualPaths,
 } from "@kvorum/base/node";
-import { BenchError } from "./bench-error.js";
-import { runCommand } from "./commands/run-command.js";
+import { BenchError } from "./bench-error.ts";
+import { runCommand } from "./commands/run-command.ts";
 
 ignoreDebugSignal();
 reportCrashesWithSourceLines();

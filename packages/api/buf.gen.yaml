@@ -9,7 +9,7 @@ plugins:
       - outputServices=generic-definitions
       - outputJsonMethods=false
       - outputExtensions=false
-      - importSuffix=.js
+      - importSuffix=.ts
       - useExactTypes=false
       - useOptionals=none
       - esModuleInterop=true

@@ -1,18 +1,18 @@
 import { createPrng } from "@kvorum/base";
 import { expect, onTestFinished } from "vitest";
-import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { RecordedLoad } from "../support/cluster-load.js";
-import type { ClusterMember } from "../support/cluster-member.js";
+import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { RecordedLoad } from "../support/cluster-load.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
 import {
   ADOPT,
   convertToEtcd,
   etcdOf,
   fingerprintOf,
   versionsAt,
-} from "../support/etcd-adoption.js";
-import { checkLinearizability } from "../support/linearizability.js";
-import { kv, maintenance, cluster as membership, put } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
+} from "../support/etcd-adoption.ts";
+import { checkLinearizability } from "../support/linearizability.ts";
+import { kv, maintenance, cluster as membership, put } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** Three members of the real etcd become Kvorum on their own directories, under writes. */
 

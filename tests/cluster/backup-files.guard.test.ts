@@ -1,8 +1,8 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, test } from "vitest";
-import { destroyAndRestore } from "../support/backup-drill.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { destroyAndRestore } from "../support/backup-drill.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 afterAll(removeScratch);
 

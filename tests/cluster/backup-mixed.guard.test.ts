@@ -1,12 +1,12 @@
 import { afterAll, expect, onTestFinished } from "vitest";
-import { asRoot, enableAuth } from "../support/backup.js";
-import { archived, Load, programsWith, restoredState } from "../support/backup-drill.js";
-import { idOf, TestCluster } from "../support/cluster.js";
-import { whyNotMixed } from "../support/etcd-release.js";
-import { findEtcd } from "../support/processes.js";
-import { maintenance } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+import { asRoot, enableAuth } from "../support/backup.ts";
+import { archived, Load, programsWith, restoredState } from "../support/backup-drill.ts";
+import { idOf, TestCluster } from "../support/cluster.ts";
+import { whyNotMixed } from "../support/etcd-release.ts";
+import { findEtcd } from "../support/processes.ts";
+import { maintenance } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 afterAll(removeScratch);
 

@@ -2,10 +2,10 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, onTestFinished, vi } from "vitest";
-import { destroyAndRestore } from "../support/backup-drill.js";
-import { S3_ENV, startS3, whyNoS3 } from "../support/s3-server.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+import { destroyAndRestore } from "../support/backup-drill.ts";
+import { S3_ENV, startS3, whyNoS3 } from "../support/s3-server.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 afterAll(() => {
   vi.unstubAllEnvs();

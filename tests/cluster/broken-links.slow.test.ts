@@ -1,11 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
-import { RecipeClient } from "../../packages/server/src/api/rpc/testing/recipe-client.js";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { placeOf } from "../support/cluster-faults.js";
-import { sleep } from "../support/cluster-load.js";
-import { PeerNetwork } from "../support/cluster-network.js";
-import { kv, range } from "../support/rpc.js";
-import { writeThrough } from "../support/write-through.js";
+import { RecipeClient } from "../../packages/server/src/api/rpc/testing/recipe-client.ts";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { placeOf } from "../support/cluster-faults.ts";
+import { sleep } from "../support/cluster-load.ts";
+import { PeerNetwork } from "../support/cluster-network.ts";
+import { kv, range } from "../support/rpc.ts";
+import { writeThrough } from "../support/write-through.ts";
 
 /** A stream is dialed at most every 100 ms, so the short pauses break posts, the others streams. */
 const PAUSES_MS = [300, 30, 30, 30, 300, 50, 20, 300, 300];

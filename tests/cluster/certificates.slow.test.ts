@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { createPrng } from "@kvorum/base";
 import { describe, expect } from "vitest";
-import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
+import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
   type Certificates,
   channelOf,
@@ -11,13 +11,13 @@ import {
   tlsArgs,
   unverifiedChannel,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import { RecordedLoad, sleep } from "../support/cluster-load.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { whyNotMixed } from "../support/etcd-release.js";
-import { checkLinearizability } from "../support/linearizability.js";
-import { findEtcd, scratchDirectory } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/cluster-certificates.ts";
+import { RecordedLoad, sleep } from "../support/cluster-load.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { whyNotMixed } from "../support/etcd-release.ts";
+import { checkLinearizability } from "../support/linearizability.ts";
+import { findEtcd, scratchDirectory } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Clusters of real processes whose certificates change, expire, or are their own. */
 

@@ -10,20 +10,20 @@ import {
   idOf,
   kvorumOn,
   TestCluster,
-} from "../support/cluster.js";
+} from "../support/cluster.ts";
 import {
   channelOf,
   makeCertificates,
   tlsArgs,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { isBefore37 } from "../support/etcd-release.js";
-import { ctlAt } from "../support/on-call.js";
-import { findEtcd, startKvorum } from "../support/processes.js";
-import { maintenance } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/cluster-certificates.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { isBefore37 } from "../support/etcd-release.ts";
+import { ctlAt } from "../support/on-call.ts";
+import { findEtcd, startKvorum } from "../support/processes.ts";
+import { maintenance } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 const WAIT = "--wait=90s";
 /** For a check that must wait for a member which doesn't respond. */

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { cluster as clusterApi, kv, put, range } from "../support/rpc.js";
+import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { cluster as clusterApi, kv, put, range } from "../support/rpc.ts";
 
 test("files with compressed values go only to a directory of version 3", async () => {
   const cluster = await TestCluster.start({

@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import { RecordedLoad } from "../support/cluster-load.js";
-import { checkLinearizability } from "../support/linearizability.js";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { RecordedLoad } from "../support/cluster-load.ts";
+import { checkLinearizability } from "../support/linearizability.ts";
 
 test("restarts move three members under writes to another engine, and lose nothing", async () => {
   const lmdb = kvorumOn("lmdb");

@@ -1,9 +1,9 @@
 import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
-import { kv, put, range } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
+import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { kv, put, range } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** A leader whose files are damaged while it runs, in a record that no request needs. */
 

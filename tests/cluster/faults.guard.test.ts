@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import { FAULTS } from "../support/cluster-faults.js";
-import { whyNotMixed } from "../support/etcd-release.js";
-import { matrixText, runFaultRounds } from "../support/fault-rounds.js";
-import { sampleSize } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+import { FAULTS } from "../support/cluster-faults.ts";
+import { whyNotMixed } from "../support/etcd-release.ts";
+import { matrixText, runFaultRounds } from "../support/fault-rounds.ts";
+import { sampleSize } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * Clusters of real processes under load and faults. More rounds, and a seed that replays the draws:

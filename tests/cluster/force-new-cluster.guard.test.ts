@@ -1,15 +1,15 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { backupJson, backupMetrics } from "../support/backup.js";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { etcdOf } from "../support/etcd-adoption.js";
-import { scratchDirectory, startEtcd } from "../support/processes.js";
-import { kv, put, Rpc, range } from "../support/rpc.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { backupJson, backupMetrics } from "../support/backup.ts";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { etcdOf } from "../support/etcd-adoption.ts";
+import { scratchDirectory, startEtcd } from "../support/processes.ts";
+import { kv, put, Rpc, range } from "../support/rpc.ts";
 
 /** --force-new-cluster raises the revision once, and a forgotten flag splits no cluster. */
 

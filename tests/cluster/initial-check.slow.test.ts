@@ -1,7 +1,7 @@
 import { renameSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { kv, put } from "../support/rpc.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { kv, put } from "../support/rpc.ts";
 
 /** The feature gate InitialCorruptCheck, which kubeadm turns on. */
 

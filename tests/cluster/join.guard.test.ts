@@ -2,13 +2,13 @@ import { cpSync } from "node:fs";
 import { etcdserverpb } from "@kvorum/api";
 import type { EmbeddedServer } from "@kvorum/server";
 import { afterAll, expect, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { makeCertificates, whyNoCertificates } from "../support/cluster-certificates.js";
-import { EmbeddedCluster } from "../support/embedded-cluster.js";
-import { findEtcd } from "../support/processes.js";
-import { kv, maintenance, put } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { makeCertificates, whyNoCertificates } from "../support/cluster-certificates.ts";
+import { EmbeddedCluster } from "../support/embedded-cluster.ts";
+import { findEtcd } from "../support/processes.ts";
+import { kv, maintenance, put } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** --join over real connections. tests/sim/cluster-join.guard.test.ts has the kills and partitions. */
 

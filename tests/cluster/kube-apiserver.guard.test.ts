@@ -1,8 +1,8 @@
 import { expect, onTestFinished } from "vitest";
-import { findApiServer, startApiServer } from "../support/api-server.js";
-import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
-import { kv, range } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import { findApiServer, startApiServer } from "../support/api-server.ts";
+import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { kv, range } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 const path = findApiServer();
 const test = testUnless(

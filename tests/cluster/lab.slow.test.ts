@@ -5,18 +5,18 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
   type Certificates,
   channelOf,
   makeCertificates,
   tlsArgs,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import { findOnPath, scratchDirectory } from "../support/processes.js";
-import { kv, put } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/cluster-certificates.ts";
+import { findOnPath, scratchDirectory } from "../support/processes.ts";
+import { kv, put } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * The lab of docs/cluster-lab.md: three members, certificates everywhere, a snapshot, all data

@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { describe, expect, test } from "vitest";
-import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import type { Program } from "../support/cluster-member.js";
-import { whyNotMixed } from "../support/etcd-release.js";
-import { findEtcd } from "../support/processes.js";
-import { maintenance } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
-import { writeThrough } from "../support/write-through.js";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { Program } from "../support/cluster-member.ts";
+import { whyNotMixed } from "../support/etcd-release.ts";
+import { findEtcd } from "../support/processes.ts";
+import { maintenance } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
+import { writeThrough } from "../support/write-through.ts";
 
 /**
  * Calls that are under way while the leader changes: each gets a response, and a write happens

@@ -2,10 +2,10 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { addUsers } from "../support/cluster-auth.js";
-import { ROOT_PASSWORD } from "../support/random-auth-ops.js";
-import { auth, kv, lease, put } from "../support/rpc.js";
+import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { addUsers } from "../support/cluster-auth.ts";
+import { ROOT_PASSWORD } from "../support/random-auth-ops.ts";
+import { auth, kv, lease, put } from "../support/rpc.ts";
 
 const STALLING = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const TTL = 600;

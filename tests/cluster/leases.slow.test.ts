@@ -2,8 +2,8 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { keptAlive, kv, lease, put } from "../support/rpc.js";
+import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { keptAlive, kv, lease, put } from "../support/rpc.ts";
 
 /** Leases whose clients are at a follower, beside a leader that is not well. */
 

@@ -1,7 +1,7 @@
 import { cpSync } from "node:fs";
 import { etcdserverpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
 
 const { put } = etcdserverpb.KVDefinition.methods;
 

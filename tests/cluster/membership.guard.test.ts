@@ -1,11 +1,11 @@
 import { etcdserverpb } from "@kvorum/api";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { eventually, idOf, kvorumOn, settled, statusOf, TestCluster } from "../support/cluster.js";
-import { promoted } from "../support/cluster-faults.js";
-import { sleep } from "../support/cluster-load.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { grpcFrame, rawCall } from "../support/raw-grpc.js";
-import { keptAlive, kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
+import { eventually, idOf, kvorumOn, settled, statusOf, TestCluster } from "../support/cluster.ts";
+import { promoted } from "../support/cluster-faults.ts";
+import { sleep } from "../support/cluster-load.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { grpcFrame, rawCall } from "../support/raw-grpc.ts";
+import { keptAlive, kv, lease, lock, maintenance, put, range } from "../support/rpc.ts";
 
 /** Changes of membership and what a cluster says when it can't, text for text. */
 

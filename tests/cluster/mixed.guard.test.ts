@@ -1,16 +1,16 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
 import { describe, expect } from "vitest";
-import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { addUsers, useUsers } from "../support/cluster-auth.js";
-import { COMPACTION_ARGS, promoted } from "../support/cluster-faults.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { dividesEtcd36, endsEtcd } from "../support/ends-etcd.js";
-import { isBefore37, whyNotMixed } from "../support/etcd-release.js";
-import { findEtcd } from "../support/processes.js";
-import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.js";
-import { keptAlive, kv, lease, maintenance, put, range } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { addUsers, useUsers } from "../support/cluster-auth.ts";
+import { COMPACTION_ARGS, promoted } from "../support/cluster-faults.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { dividesEtcd36, endsEtcd } from "../support/ends-etcd.ts";
+import { isBefore37, whyNotMixed } from "../support/etcd-release.ts";
+import { findEtcd } from "../support/processes.ts";
+import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.ts";
+import { keptAlive, kv, lease, maintenance, put, range } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * Members of Kvorum and of a real etcd in one cluster: each joins the other's, votes, leads and

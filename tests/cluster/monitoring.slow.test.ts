@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { reservePort } from "@kvorum/base/testing";
 import { afterAll, expect, onTestFinished } from "vitest";
-import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import { ctlAt } from "../support/on-call.js";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { ctlAt } from "../support/on-call.ts";
 import {
   alertQueries,
   dashboardQueries,
@@ -12,10 +12,10 @@ import {
   type Query,
   startPrometheus,
   whyNoPrometheus,
-} from "../support/prometheus.js";
-import { maintenance } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/prometheus.ts";
+import { maintenance } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 const PATIENT = { timeout: 90_000, interval: 500 };
 /** Its metric is absent until a repair, so only alert-rules.guard.test.ts has series for it. */

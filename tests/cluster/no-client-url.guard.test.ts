@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "vitest";
-import { EmbeddedCluster } from "../support/embedded-cluster.js";
-import { removeScratch } from "../support/scratch.js";
+import { EmbeddedCluster } from "../support/embedded-cluster.ts";
+import { removeScratch } from "../support/scratch.ts";
 
 /** A member without a client URL has run like any other, and must not vote again once emptied. */
 

@@ -1,10 +1,10 @@
 import { expect, onTestFinished } from "vitest";
-import { idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import { whyNotMixed } from "../support/etcd-release.js";
-import { findEtcd } from "../support/processes.js";
-import { grpcFrame, rawCall } from "../support/raw-grpc.js";
-import { cluster as clusterService, kv, put, range } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { whyNotMixed } from "../support/etcd-release.ts";
+import { findEtcd } from "../support/processes.ts";
+import { grpcFrame, rawCall } from "../support/raw-grpc.ts";
+import { cluster as clusterService, kv, put, range } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Requests that etcd's own client never sends, asked of Kvorum beside a member of etcd. */
 

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "@kvorum/client";
 import { beforeAll, expect, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { base64, ctlAt, datedWrite, stateOf } from "../support/on-call.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { base64, ctlAt, datedWrite, stateOf } from "../support/on-call.ts";
 
 const ROOT = "--user=root:hush";
 

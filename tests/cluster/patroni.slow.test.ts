@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
-import { eventually, kvorumOn, TestCluster } from "../support/cluster.js";
-import { LEASE_SECONDS, type Patroni, startPatroni, whyNoPatroni } from "../support/patroni.js";
-import { auth, type Rpc } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { LEASE_SECONDS, type Patroni, startPatroni, whyNoPatroni } from "../support/patroni.ts";
+import { auth, type Rpc } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 const test = testUnless(whyNoPatroni());
 

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
 
 const QUOTA_BYTES = 48 << 20;
 

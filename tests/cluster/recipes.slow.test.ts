@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { deleteRange, kv, lease, lock, maintenance, put, range } from "../support/rpc.js";
+import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { deleteRange, kv, lease, lock, maintenance, put, range } from "../support/rpc.ts";
 
 /** Locks of three members: who waits keeps the place while the leader changes and dies. */
 

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { cluster as clusterService, kv, put, range } from "../support/rpc.js";
+import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { cluster as clusterService, kv, put, range } from "../support/rpc.ts";
 
 /** What clients see when a member is removed. */
 

@@ -1,24 +1,24 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { type ClusterOptions, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { type ClusterOptions, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import {
   channelOf,
   makeCertificates,
   tlsArgs,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { diskEngines } from "../support/engines.js";
-import { whyNotMixed } from "../support/etcd-release.js";
-import { findEtcd, scratchDirectory } from "../support/processes.js";
-import { kv, put, range } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
-import { deleteStore, flipValue, truncateAtValue } from "../support/store-damage.js";
+} from "../support/cluster-certificates.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { diskEngines } from "../support/engines.ts";
+import { whyNotMixed } from "../support/etcd-release.ts";
+import { findEtcd, scratchDirectory } from "../support/processes.ts";
+import { kv, put, range } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
+import { deleteStore, flipValue, truncateAtValue } from "../support/store-damage.ts";
 
 /** Real members whose stores are damaged, and who repair them from their peers. */
 

@@ -3,14 +3,14 @@ import { cpSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { ADOPT, etcdOf } from "../support/etcd-adoption.js";
-import { scratchDirectory } from "../support/processes.js";
-import { kv, put, range } from "../support/rpc.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { ADOPT, etcdOf } from "../support/etcd-adoption.ts";
+import { scratchDirectory } from "../support/processes.ts";
+import { kv, put, range } from "../support/rpc.ts";
 
 /** Real members that meet data of another history, or write other data than their peers. */
 

@@ -2,9 +2,9 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { kv, lease, maintenance, put, range } from "../support/rpc.js";
+import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { kv, lease, maintenance, put, range } from "../support/rpc.ts";
 
 const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;

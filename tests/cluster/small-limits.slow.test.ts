@@ -3,14 +3,14 @@ import { isDeepStrictEqual } from "node:util";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { CheckedLoad, isAway } from "../support/checked-load.js";
-import { CheckedWatches } from "../support/checked-watches.js";
-import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { hex, plain } from "../support/compare-responses.js";
-import { NO_REPAIR } from "../support/no-repair.js";
-import { kv, lease, maintenance, range } from "../support/rpc.js";
-import { sampleOf, sampleSize } from "../support/sample.js";
+import { CheckedLoad, isAway } from "../support/checked-load.ts";
+import { CheckedWatches } from "../support/checked-watches.ts";
+import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { hex, plain } from "../support/compare-responses.ts";
+import { NO_REPAIR } from "../support/no-repair.ts";
+import { kv, lease, maintenance, range } from "../support/rpc.ts";
+import { sampleOf, sampleSize } from "../support/sample.ts";
 
 /**
  * Members whose bounds are so low that a small store goes the ways of a large one: checkpoints,

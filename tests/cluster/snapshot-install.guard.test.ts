@@ -1,10 +1,10 @@
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.js";
-import { PeerNetwork } from "../support/cluster-network.js";
-import { runInstallRounds } from "../support/install-rounds.js";
-import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.js";
-import { sampleOf, sampleSize } from "../support/sample.js";
+import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { PeerNetwork } from "../support/cluster-network.ts";
+import { runInstallRounds } from "../support/install-rounds.ts";
+import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.ts";
+import { sampleOf, sampleSize } from "../support/sample.ts";
 
 /**
  * Followers that take snapshots of the leader under load and are killed meanwhile, on each engine.

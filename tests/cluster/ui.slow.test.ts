@@ -2,21 +2,21 @@ import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { addUsers } from "../support/cluster-auth.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { addUsers } from "../support/cluster-auth.ts";
 import {
   type Certificates,
   channelOf,
   makeCertificates,
   tlsArgs,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import { scratchDirectory } from "../support/processes.js";
-import { ROOT_PASSWORD } from "../support/random-auth-ops.js";
-import { auth } from "../support/rpc.js";
-import { enterConsole } from "../support/served-console.js";
-import { testUnless } from "../support/skip.js";
-import { serveConsole } from "../ui/support.js";
+} from "../support/cluster-certificates.ts";
+import { scratchDirectory } from "../support/processes.ts";
+import { ROOT_PASSWORD } from "../support/random-auth-ops.ts";
+import { auth } from "../support/rpc.ts";
+import { enterConsole } from "../support/served-console.ts";
+import { testUnless } from "../support/skip.ts";
+import { serveConsole } from "../ui/support.ts";
 
 /** What the console's hosts say of other members: over TLS, and in whose name they ask them. */
 

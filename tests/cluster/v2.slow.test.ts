@@ -1,9 +1,9 @@
 import { request } from "node:http";
 import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.js";
-import { PeerNetwork } from "../support/cluster-network.js";
-import { kv, range } from "../support/rpc.js";
-import { askV2, type V2Response } from "../support/v2-client.js";
+import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { PeerNetwork } from "../support/cluster-network.ts";
+import { kv, range } from "../support/rpc.ts";
+import { askV2, type V2Response } from "../support/v2-client.ts";
 
 /** The v2 API on three members at once: one order of changes, whoever is asked. */
 

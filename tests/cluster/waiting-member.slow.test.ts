@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { ClusterMember } from "../support/cluster-member.js";
-import { lastingPort } from "../support/cluster-ports.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { ClusterMember } from "../support/cluster-member.ts";
+import { lastingPort } from "../support/cluster-ports.ts";
 
 /** What a member says of itself before it serves: to probes, to Prometheus and in its log. */
 

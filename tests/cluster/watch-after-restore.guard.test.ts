@@ -7,13 +7,13 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Client } from "@kvorum/client";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { owned } from "../support/children.js";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { findEtcd, scratchDirectory } from "../support/processes.js";
-import { kv, put } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
-import { Relay } from "../ui/relay.js";
+import { owned } from "../support/children.ts";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { findEtcd, scratchDirectory } from "../support/processes.ts";
+import { kv, put } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
+import { Relay } from "../ui/relay.ts";
 
 /** A watch resumes in its own history, whatever member it finds, and in no other. */
 

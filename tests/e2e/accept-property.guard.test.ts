@@ -4,19 +4,19 @@ import { createPrng } from "@kvorum/base";
 import { type Client, op } from "@kvorum/client";
 import { revisionKeyMain, revisionKeySub } from "@kvorum/mvcc";
 import { afterAll, describe, expect, test } from "vitest";
-import { diskEngines } from "../support/engines.js";
-import { etcdOf } from "../support/etcd-adoption.js";
-import { findRestorer } from "../support/processes.js";
+import { diskEngines } from "../support/engines.ts";
+import { etcdOf } from "../support/etcd-adoption.ts";
+import { findRestorer } from "../support/processes.ts";
 import {
   type Cost,
   DAMAGE_KINDS,
   damageStore,
   markedValue,
   revisionId,
-} from "../support/random-damage.js";
-import { type RestoreOptions, SoleMember, valuesOf } from "../support/salvage.js";
-import { sampleOf } from "../support/sample.js";
-import { rollBackStore, storeOf } from "../support/store-damage.js";
+} from "../support/random-damage.ts";
+import { type RestoreOptions, SoleMember, valuesOf } from "../support/salvage.ts";
+import { sampleOf } from "../support/sample.ts";
+import { rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /**
  * A compacted store with deleted keys and users is damaged in a seeded way, and salvaged. Then:

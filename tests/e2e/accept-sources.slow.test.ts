@@ -6,16 +6,16 @@ import { utf8 } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { Client } from "@kvorum/client";
 import { expect, test } from "vitest";
-import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
-import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.js";
-import { watched } from "../../packages/server/src/operations/convert/testing/watched.js";
-import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.js";
-import { salvageDataDir } from "../../packages/server/src/operations/salvage/index.js";
-import { etcdOf } from "../support/etcd-adoption.js";
-import { findRestorer } from "../support/processes.js";
-import { SoleMember, valuesOf } from "../support/salvage.js";
-import { sampleOf } from "../support/sample.js";
-import { deleteStore, flipValue, storeOf } from "../support/store-damage.js";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
+import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.ts";
+import { watched } from "../../packages/server/src/operations/convert/testing/watched.ts";
+import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.ts";
+import { salvageDataDir } from "../../packages/server/src/operations/salvage/index.ts";
+import { etcdOf } from "../support/etcd-adoption.ts";
+import { findRestorer } from "../support/processes.ts";
+import { SoleMember, valuesOf } from "../support/salvage.ts";
+import { sampleOf } from "../support/sample.ts";
+import { deleteStore, flipValue, storeOf } from "../support/store-damage.ts";
 
 /** Which sources a repair and a salvage believe, and which store they take for the newest. */
 

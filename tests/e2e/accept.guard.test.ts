@@ -14,12 +14,12 @@ import { utf8 } from "@kvorum/base";
 import { type Client, compare, op } from "@kvorum/client";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { describe, expect, test } from "vitest";
-import { eventually } from "../support/cluster.js";
-import { DEADLINE_MS } from "../support/deadline.js";
-import { diskEngines } from "../support/engines.js";
-import { SoleMember, valuesOf } from "../support/salvage.js";
-import { sampleOf } from "../support/sample.js";
-import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
+import { eventually } from "../support/cluster.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
+import { diskEngines } from "../support/engines.ts";
+import { SoleMember, valuesOf } from "../support/salvage.ts";
+import { sampleOf } from "../support/sample.ts";
+import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** A value that no engine compresses. */
 const mark = (name: string) => createHash("sha256").update(name).digest();

@@ -7,10 +7,10 @@ import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
-import { owned } from "../support/children.js";
-import { diskEngines } from "../support/engines.js";
-import { ADOPT, convertToEtcd, etcdOf } from "../support/etcd-adoption.js";
-import { launchKvorum, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
+import { owned } from "../support/children.ts";
+import { diskEngines } from "../support/engines.ts";
+import { ADOPT, convertToEtcd, etcdOf } from "../support/etcd-adoption.ts";
+import { launchKvorum, type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
 
 /** Kills with real engines and the real etcd. KVORUM_ADOPT_ROUNDS=100 runs more of them. */
 

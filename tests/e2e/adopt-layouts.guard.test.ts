@@ -2,9 +2,9 @@ import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { ADOPT, convertToEtcd, etcdOf, fingerprintOf } from "../support/etcd-adoption.js";
-import { scratchDirectory, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { ADOPT, convertToEtcd, etcdOf, fingerprintOf } from "../support/etcd-adoption.ts";
+import { scratchDirectory, startEtcd, startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Adoption keeps etcd's database wherever its operator has put it. */
 

@@ -5,9 +5,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
-import { eventually } from "../support/cluster.js";
-import { lastingPort } from "../support/cluster-ports.js";
-import { diskEngines } from "../support/engines.js";
+import { eventually } from "../support/cluster.ts";
+import { lastingPort } from "../support/cluster-ports.ts";
+import { diskEngines } from "../support/engines.ts";
 import {
   ADOPT,
   convertToEtcd,
@@ -15,7 +15,7 @@ import {
   fingerprintOf,
   utl,
   versionsAt,
-} from "../support/etcd-adoption.js";
+} from "../support/etcd-adoption.ts";
 import {
   findRestorer,
   launchKvorum,
@@ -23,9 +23,9 @@ import {
   scratchDirectory,
   startEtcd,
   startKvorum,
-} from "../support/processes.js";
-import { maintenance, Rpc } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
+} from "../support/processes.ts";
+import { maintenance, Rpc } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** A sole member changes between the real etcd and Kvorum, on one data directory. */
 

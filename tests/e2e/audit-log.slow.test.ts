@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { scratchDirectory } from "../support/scratch.js";
+import { scratchDirectory } from "../support/scratch.ts";
 
 async function start(flags: Record<string, string | number | boolean> = {}) {
   const directory = scratchDirectory("audit");

@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
   channelOf,
   makeCertificate,
   makeCertificates,
   tlsArgs,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import { lastingPort } from "../support/cluster-ports.js";
+} from "../support/cluster-certificates.ts";
+import { lastingPort } from "../support/cluster-ports.ts";
 import {
   findEtcd,
   findOnPath,
@@ -21,9 +21,9 @@ import {
   scratchDirectory,
   startEtcd,
   startKvorum,
-} from "../support/processes.js";
-import { auth, kv, maintenance, put, Rpc, range } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/processes.ts";
+import { auth, kv, maintenance, put, Rpc, range } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Users, roles and tokens, with the real etcdctl and a real etcd where there are some. */
 

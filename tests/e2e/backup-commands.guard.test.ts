@@ -7,9 +7,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { shellWord } from "@kvorum/base";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { backupVerb } from "../support/backup.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+import { backupVerb } from "../support/backup.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** What `kvorumutl backup` does before it reads an archive, and when it is ended. */
 

@@ -17,12 +17,12 @@ import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { entriesOf } from "../../packages/backup/src/format/entries.js";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.js";
-import { launchKvorum, startKvorum } from "../support/processes.js";
-import { auth, kv, maintenance, put, Rpc } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { entriesOf } from "../../packages/backup/src/format/entries.ts";
+import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.ts";
+import { launchKvorum, startKvorum } from "../support/processes.ts";
+import { auth, kv, maintenance, put, Rpc } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /** One member with --backup-url, and the verbs of `kvorumutl backup` as an operator meets them. */
 

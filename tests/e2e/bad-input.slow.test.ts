@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
-import { grpcFrame, rawBytes, rawCall } from "../support/raw-grpc.js";
-import { kv, lease, maintenance, put, Rpc, range } from "../support/rpc.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
+import { grpcFrame, rawBytes, rawCall } from "../support/raw-grpc.ts";
+import { kv, lease, maintenance, put, Rpc, range } from "../support/rpc.ts";
 
 /** Requests that are wrong in every way: each gets its response, and others are served on. */
 

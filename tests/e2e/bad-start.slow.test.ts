@@ -3,10 +3,10 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
-import { kv, put, Rpc, range } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
+import { kv, put, Rpc, range } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Starts that can't succeed say why and change nothing; others are not disturbed. */
 

@@ -2,8 +2,8 @@ import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { sampleOf } from "../support/sample.js";
-import { scratchDirectory } from "../support/scratch.js";
+import { sampleOf } from "../support/sample.ts";
+import { scratchDirectory } from "../support/scratch.ts";
 
 /** The whole command, from the package. RocksDB's own test runs the same checks of the port. */
 

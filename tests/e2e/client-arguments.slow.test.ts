@@ -1,6 +1,6 @@
 import { type Client, compare, op } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { CHANNELS, type ClientTarget } from "../support/client-targets.js";
+import { CHANNELS, type ClientTarget } from "../support/client-targets.ts";
 
 /**
  * A call takes its arguments when it is made. Each call here has its buffers overwritten as soon as

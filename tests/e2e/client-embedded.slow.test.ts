@@ -4,7 +4,7 @@ import { reservePort } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /** The handle of an embedded member, and what is particular to its client. */
 

@@ -1,6 +1,6 @@
 import { type Client, DELETE, op, readJson } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { type ClientTarget, TARGETS } from "../support/client-targets.js";
+import { type ClientTarget, TARGETS } from "../support/client-targets.ts";
 
 /** `transact`, `update`, `pages` and `follow` in a namespace, over both channels and at a real etcd. */
 

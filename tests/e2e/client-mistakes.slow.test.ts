@@ -1,7 +1,7 @@
 import { Client, compare } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { CHANNELS, type ClientTarget } from "../support/client-targets.js";
-import { startKvorum } from "../support/processes.js";
+import { CHANNELS, type ClientTarget } from "../support/client-targets.ts";
+import { startKvorum } from "../support/processes.ts";
 
 /** What a program gets wrong fails that call, and no other. */
 

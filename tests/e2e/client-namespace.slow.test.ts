@@ -1,6 +1,6 @@
 import { type Client, compare, op } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { type ClientTarget, TARGETS } from "../support/client-targets.js";
+import { type ClientTarget, TARGETS } from "../support/client-targets.ts";
 
 /** Keys below a prefix as a space of their own, over both channels and at a real etcd. */
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, expect, test } from "vitest";
-import { startKvorum } from "../support/processes.js";
+import { startKvorum } from "../support/processes.ts";
 
 /** The page on the client, compiled as one program and run: it prints what its comments say. */
 

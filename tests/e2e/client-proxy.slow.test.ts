@@ -7,9 +7,9 @@ import { reservePort } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { findOnPath } from "../support/processes.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+import { findOnPath } from "../support/processes.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** The client behind a real nginx, behind a link that fails, and before its server is there. */
 

@@ -2,7 +2,7 @@ import { getEventListeners } from "node:events";
 import type { Client, Lock } from "@kvorum/client";
 import type { EmbeddedClientOptions } from "@kvorum/server";
 import { afterAll, afterEach, beforeAll, describe, expect } from "vitest";
-import { type ClientTarget, TARGETS } from "../support/client-targets.js";
+import { type ClientTarget, TARGETS } from "../support/client-targets.ts";
 
 /** Locks and elections of the TypeScript client, over both channels and at a real etcd. */
 

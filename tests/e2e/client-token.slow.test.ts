@@ -1,7 +1,7 @@
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
-import { CHANNELS } from "../support/client-targets.js";
+import { CHANNELS } from "../support/client-targets.ts";
 
 test.each(CHANNELS)("streams at $target get a new token, and older watchers go on", async (at) => {
   const node = await at.start();

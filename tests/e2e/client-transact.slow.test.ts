@@ -1,7 +1,7 @@
 import { type Client, compare, op, type Transaction } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type ClientTarget, TARGETS } from "../support/client-targets.js";
+import { type ClientTarget, TARGETS } from "../support/client-targets.ts";
 
 /** Fences, and what may go wrong in `transact`, over both channels and at a real etcd. */
 

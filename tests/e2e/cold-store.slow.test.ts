@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "@kvorum/client";
 import { afterEach, expect, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
 
 /** A member whose store is not in memory, with a watch as an API server keeps it. */
 

@@ -8,11 +8,11 @@ import { createPrng } from "@kvorum/base";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
-import { owned } from "../support/children.js";
-import { diskEngines } from "../support/engines.js";
-import { LoopDisk } from "../support/loop-disk.js";
-import { PowerDisk, powerFileSystems } from "../support/power-disk.js";
-import { scratchDirectory } from "../support/processes.js";
+import { owned } from "../support/children.ts";
+import { diskEngines } from "../support/engines.ts";
+import { LoopDisk } from "../support/loop-disk.ts";
+import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
+import { scratchDirectory } from "../support/processes.ts";
 
 /** Conversions between real engines that are cut off. KVORUM_CONVERT_ROUNDS=100 runs more of them. */
 

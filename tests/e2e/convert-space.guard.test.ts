@@ -4,16 +4,16 @@ import { mkdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished } from "vitest";
-import { diskEngines } from "../support/engines.js";
-import { ADOPT, convertToEtcd, etcdOf, utl } from "../support/etcd-adoption.js";
+import { diskEngines } from "../support/engines.ts";
+import { ADOPT, convertToEtcd, etcdOf, utl } from "../support/etcd-adoption.ts";
 import {
   type ServerProcess,
   scratchDirectory,
   startEtcd,
   startKvorum,
-} from "../support/processes.js";
-import { sampleOf, sampleSize } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/processes.ts";
+import { sampleOf, sampleSize } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** At any free space, a conversion ends in a serving member, or is refused and does no harm. */
 

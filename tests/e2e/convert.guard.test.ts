@@ -9,9 +9,9 @@ import { loadEngine } from "@kvorum/backends";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
-import { lastingPort } from "../support/cluster-ports.js";
-import { diskEngines } from "../support/engines.js";
-import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.js";
+import { lastingPort } from "../support/cluster-ports.ts";
+import { diskEngines } from "../support/engines.ts";
+import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.ts";
 
 /** The engine is a flag, also for a directory that has data. */
 

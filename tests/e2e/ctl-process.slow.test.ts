@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** kvorumctl and kvorumutl in scripts: their input, their output and their exit status. */
 

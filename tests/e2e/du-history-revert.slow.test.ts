@@ -3,13 +3,13 @@ import { cpSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { Client, op } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { memorySink, run } from "../../packages/ctl/src/test-support.js";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import type { Program } from "../support/cluster-member.js";
-import { base64, ctlAt, datedWrite, stateOf } from "../support/on-call.js";
-import { findEtcd } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { memorySink, run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { Program } from "../support/cluster-member.ts";
+import { base64, ctlAt, datedWrite, stateOf } from "../support/on-call.ts";
+import { findEtcd } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 async function start(program: Program, args: string[] = []) {
   const cluster = await TestCluster.start({ programs: [program], args });

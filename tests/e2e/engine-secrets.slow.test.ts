@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.js";
+import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.ts";
 
 /** What a member shows of an engine module: its bugs, but not its secrets. */
 

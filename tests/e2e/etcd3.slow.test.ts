@@ -1,7 +1,7 @@
 import { Etcd3, type Watcher } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
-import { sampleOf } from "../support/sample.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** A second foreign client, the npm package etcd3, against a node on each engine. */
 

@@ -2,8 +2,8 @@ import { execFile, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect } from "vitest";
-import { findOnPath, type ServerProcess, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { findOnPath, type ServerProcess, startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** etcd's own tool in its old form, which releases before 3.6 have. */
 

@@ -12,9 +12,9 @@ import {
   scratchDirectory,
   startEtcd,
   startKvorum,
-} from "../support/processes.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/processes.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** The real etcdctl against a node on each engine. */
 

@@ -9,10 +9,10 @@ import {
   scratchDirectory,
   startEtcd,
   startKvorum,
-} from "../support/processes.js";
-import { kv, put, Rpc, range } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/processes.ts";
+import { kv, put, Rpc, range } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** The data directory of one program given to the other: refused, and as good as before. */
 

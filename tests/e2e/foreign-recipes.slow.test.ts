@@ -2,9 +2,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { findOnPath, type ServerProcess, startKvorum } from "../support/processes.js";
-import { election, lease, lock, Rpc } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import { findOnPath, type ServerProcess, startKvorum } from "../support/processes.ts";
+import { election, lease, lock, Rpc } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Those who stand in one queue with the TypeScript client: etcdctl, and callers of the services. */
 

@@ -10,10 +10,10 @@ import {
   scratchDirectory,
   startEtcd,
   startKvorum,
-} from "../support/processes.js";
-import { deleteRange, kv, maintenance, put, Rpc, range } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/processes.ts";
+import { deleteRange, kv, maintenance, put, Rpc, range } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** A snapshot of the real etcd, restored into each engine and served with the same hash. */
 

@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
 import { beforeAll, describe, expect } from "vitest";
-import { KillLoad } from "../support/kill-load.js";
-import { type FileSystemName, LoopDisk, usableFileSystems } from "../support/loop-disk.js";
-import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.js";
-import { kv, put, Rpc } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
-import { checkStore } from "../support/store-check.js";
-import { WriteLedger } from "../support/write-ledger.js";
+import { KillLoad } from "../support/kill-load.ts";
+import { type FileSystemName, LoopDisk, usableFileSystems } from "../support/loop-disk.ts";
+import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { kv, put, Rpc } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
+import { checkStore } from "../support/store-check.ts";
+import { WriteLedger } from "../support/write-ledger.ts";
 
 /** A node whose disk is full ends, saying so, and goes on where it stopped once there is space. */
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
 
 /**
  * The API in JSON, as a client without gRPC uses it. That etcd responds alike, another test says.

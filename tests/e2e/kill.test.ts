@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { diskEngines } from "../support/engines.js";
-import { runKillRounds } from "../support/kill-rounds.js";
-import { sampleSize } from "../support/sample.js";
+import { diskEngines } from "../support/engines.ts";
+import { runKillRounds } from "../support/kill-rounds.ts";
+import { sampleSize } from "../support/sample.ts";
 
 /**
  * Nodes that are killed under load lose nothing that they acknowledged. More rounds, and a seed

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
-import { scratchDirectory, startKvorum } from "../support/processes.js";
-import { deleteRange, kv, lease, put, Rpc, range } from "../support/rpc.js";
+import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { deleteRange, kv, lease, put, Rpc, range } from "../support/rpc.ts";
 
 const run = (tool: string, args: readonly string[]) =>
   promisify(execFile)(

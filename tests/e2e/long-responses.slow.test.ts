@@ -5,8 +5,8 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import { Client, op } from "@kvorum/client";
 import { afterAll, assert, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
-import { grpcFrame } from "../support/raw-grpc.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
+import { grpcFrame } from "../support/raw-grpc.ts";
 
 /** Unary and watch responses of many megabytes, and clients that don't take them. */
 

@@ -1,6 +1,6 @@
 import { Client, op } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
-import { startKvorum } from "../support/processes.js";
+import { startKvorum } from "../support/processes.ts";
 
 const KEYS = 150_000;
 const BATCH = 1_000;

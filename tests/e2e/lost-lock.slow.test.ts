@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.js";
+import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.ts";
 
 /** `kvorumctl lock NAME COMMAND` ends its command when it can't hold the lock any more. */
 

@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
-import { grpcFrame } from "../support/raw-grpc.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
+import { grpcFrame } from "../support/raw-grpc.ts";
 
 /** More responses at once than one connection may have queued. */
 

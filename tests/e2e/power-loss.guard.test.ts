@@ -5,13 +5,13 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { promoted } from "../support/cluster-faults.js";
-import { diskEngines } from "../support/engines.js";
-import { PowerDisk, powerFileSystems } from "../support/power-disk.js";
-import { scratchDirectory, startKvorum } from "../support/processes.js";
-import { kv, maintenance, put, Rpc } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { promoted } from "../support/cluster-faults.ts";
+import { diskEngines } from "../support/engines.ts";
+import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
+import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** What was reported as done is there after a power loss that comes right behind the report. */
 

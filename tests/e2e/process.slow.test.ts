@@ -10,9 +10,9 @@ import {
   type ServerProcess,
   scratchDirectory,
   startKvorum,
-} from "../support/processes.js";
-import { kv, maintenance, put, Rpc } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/processes.ts";
+import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** How the executables stand to what started them: the shell, the terminal, systemd. */
 

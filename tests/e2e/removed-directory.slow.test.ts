@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
 import { Client } from "@kvorum/client";
 import { expect, test } from "vitest";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { scratchDirectory, startKvorum } from "../support/processes.js";
+import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { scratchDirectory, startKvorum } from "../support/processes.ts";
 
 test("a member whose data directory is removed ends, and acknowledges no more", async () => {
   // An engine that has files may notice it first, and say so in its own words.

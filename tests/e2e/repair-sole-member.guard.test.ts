@@ -5,13 +5,13 @@ import { join } from "node:path";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { Client, op } from "@kvorum/client";
 import { beforeAll, describe, expect, test } from "vitest";
-import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
-import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.js";
-import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.js";
-import { launchKvorum, startKvorum } from "../support/processes.js";
-import { SoleMember } from "../support/salvage.js";
-import { sampleOf } from "../support/sample.js";
-import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
+import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.ts";
+import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.ts";
+import { launchKvorum, startKvorum } from "../support/processes.ts";
+import { SoleMember } from "../support/salvage.ts";
+import { sampleOf } from "../support/sample.ts";
+import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** Each kind of damage on a sole member with a purged WAL, and an operator who does as advised. */
 

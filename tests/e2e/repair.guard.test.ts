@@ -14,14 +14,14 @@ import { join } from "node:path";
 import { BackendError, type Engine, loadEngine } from "@kvorum/backends";
 import { Client, compare, op } from "@kvorum/client";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/src/embed.js";
-import { backupMetrics } from "../support/backup.js";
-import { eventually } from "../support/cluster.js";
-import { lastingPort } from "../support/cluster-ports.js";
-import { scratchDirectory } from "../support/processes.js";
-import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.js";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/src/embed.ts";
+import { backupMetrics } from "../support/backup.ts";
+import { eventually } from "../support/cluster.ts";
+import { lastingPort } from "../support/cluster-ports.ts";
+import { scratchDirectory } from "../support/processes.ts";
+import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** The repair of a sole member: by its start, and by `kvorumutl repair`. */
 

@@ -1,13 +1,13 @@
 import { join } from "node:path";
 import { Client } from "@kvorum/client";
 import { afterAll, expect, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { clusterId as clusterIdOf } from "../../packages/server/src/shared/cluster/ids.js";
-import { backupMetrics } from "../support/backup.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { clusterId as clusterIdOf } from "../../packages/server/src/shared/cluster/ids.ts";
+import { backupMetrics } from "../support/backup.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /** A restore raises the revision beyond what any client has seen, unless its flags say otherwise. */
 

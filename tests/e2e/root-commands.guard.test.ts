@@ -5,12 +5,12 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
-import { owned } from "../support/children.js";
-import { diskEngines } from "../support/engines.js";
-import { utl } from "../support/etcd-adoption.js";
-import { scratchDirectory } from "../support/processes.js";
-import { sampleOf } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+import { owned } from "../support/children.ts";
+import { diskEngines } from "../support/engines.ts";
+import { utl } from "../support/etcd-adoption.ts";
+import { scratchDirectory } from "../support/processes.ts";
+import { sampleOf } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** Root runs kvorumutl on the directory of a member that has its own user. */
 

@@ -2,14 +2,14 @@ import { randomBytes, randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { openTarget, type S3Options } from "@kvorum/backup";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { namesIn, testTarget } from "../../packages/backup/src/target/test-contract.js";
+import { namesIn, testTarget } from "../../packages/backup/src/target/test-contract.ts";
 import {
   type Certificates,
   makeCertificates,
   whyNoCertificates,
-} from "../support/cluster-certificates.js";
-import { scratchDirectory } from "../support/processes.js";
-import { S3_ENV, type S3Server, startS3, whyNoS3 } from "../support/s3-server.js";
+} from "../support/cluster-certificates.ts";
+import { scratchDirectory } from "../support/processes.ts";
+import { S3_ENV, type S3Server, startS3, whyNoS3 } from "../support/s3-server.ts";
 
 const BYTES = Buffer.from("bytes");
 const reason = whyNoS3() ?? whyNoCertificates();

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import { reservePort } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { afterAll, expect, onTestFinished, test } from "vitest";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 afterAll(removeScratch);
 

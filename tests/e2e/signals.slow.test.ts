@@ -3,11 +3,11 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signals.js";
-import { lastingPort } from "../support/cluster-ports.js";
-import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.js";
-import { deleteRange, kv, put, Rpc, range } from "../support/rpc.js";
-import { sampleOf } from "../support/sample.js";
+import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signals.ts";
+import { lastingPort } from "../support/cluster-ports.ts";
+import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
+import { deleteRange, kv, put, Rpc, range } from "../support/rpc.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** What a node does on SIGTERM and SIGINT, and what it says meanwhile. */
 

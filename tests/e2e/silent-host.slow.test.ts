@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { startKvorum } from "../support/processes.js";
+import { startKvorum } from "../support/processes.ts";
 
 const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
 const CLIENT = new URL("../../packages/client/dist/index.js", import.meta.url).href;

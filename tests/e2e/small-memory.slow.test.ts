@@ -7,9 +7,9 @@ import { Client } from "@kvorum/client";
 import type { Method } from "@kvorum/grpc";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { createRoutes } from "../../packages/server/src/api/gateway/routes.js";
-import { type ServerProcess, type StartOptions, startKvorum } from "../support/processes.js";
-import { grpcFrame } from "../support/raw-grpc.js";
+import { createRoutes } from "../../packages/server/src/api/gateway/routes.ts";
+import { type ServerProcess, type StartOptions, startKvorum } from "../support/processes.ts";
+import { grpcFrame } from "../support/raw-grpc.ts";
 
 /** No request ends a member that has the manual's settings for 256 MB. */
 

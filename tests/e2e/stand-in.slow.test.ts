@@ -4,12 +4,12 @@ import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } fr
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { findV2Etcd, isBefore37 } from "../support/etcd-release.js";
-import { findEtcd, findRestorer, scratchDirectory, startEtcd } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { findV2Etcd, isBefore37 } from "../support/etcd-release.ts";
+import { findEtcd, findRestorer, scratchDirectory, startEtcd } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** What scripts written for etcd call: the name `etcd`, `etcdutl hashkv`, the verbs of 3.5. */
 

@@ -12,10 +12,10 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
-import { type RunOptions, run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { scratchDirectory, startKvorum } from "../support/processes.js";
-import { kv, lease, put, Rpc, range } from "../support/rpc.js";
+import { type RunOptions, run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { kv, lease, put, Rpc, range } from "../support/rpc.ts";
 
 /** `kvorumutl snapshot save`: the data of a member that does not run. */
 

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { startKvorum } from "../support/processes.js";
+import { startKvorum } from "../support/processes.ts";
 
 const VALUE = "A".repeat(600_000);
 

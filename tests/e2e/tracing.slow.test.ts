@@ -3,8 +3,8 @@ import { etcdserverpb, WireReader } from "@kvorum/api";
 import { reservePort } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startKvorum } from "../support/processes.js";
-import { grpcFrame, rawCall } from "../support/raw-grpc.js";
+import { startKvorum } from "../support/processes.ts";
+import { grpcFrame, rawCall } from "../support/raw-grpc.ts";
 
 /** The contents of the length-delimited fields at a path of field numbers. */
 function fieldsAt(message: Buffer, [number, ...rest]: number[]): Buffer[] {

@@ -1,9 +1,9 @@
 import { credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
-import { startKvorum } from "../support/processes.js";
-import { auth, Rpc } from "../support/rpc.js";
-import { enterConsole } from "../support/served-console.js";
-import { serveConsole } from "../ui/support.js";
+import { startKvorum } from "../support/processes.ts";
+import { auth, Rpc } from "../support/rpc.ts";
+import { enterConsole } from "../support/served-console.ts";
+import { serveConsole } from "../ui/support.ts";
 
 /** Tokens end this long after their last use, by the flag below. */
 const TOKEN_TTL_MS = 1_000;

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Client, compare, op } from "@kvorum/client";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.js";
-import { scratchDirectory } from "../support/processes.js";
+import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.ts";
+import { scratchDirectory } from "../support/processes.ts";
 
 /**
  * A member whose records can't be read any more, in a process that goes on after its fault. An error

@@ -4,20 +4,20 @@ import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
-import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { convertToEtcd } from "../../packages/server/src/operations/adopt/convert-to-etcd.js";
-import { readAsEtcd } from "../../packages/server/src/operations/adopt/testing/etcd-start.js";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
+import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { convertToEtcd } from "../../packages/server/src/operations/adopt/convert-to-etcd.ts";
+import { readAsEtcd } from "../../packages/server/src/operations/adopt/testing/etcd-start.ts";
 import {
   MEMBERS_MAX,
   Scenario,
   seedsToRun,
-} from "../../packages/server/src/operations/adopt/testing/scenario.js";
-import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
-import { eventually } from "../support/cluster.js";
-import { lastingPort } from "../support/cluster-ports.js";
-import { etcdOf } from "../support/etcd-adoption.js";
-import { launchServer, scratchDirectory } from "../support/processes.js";
+} from "../../packages/server/src/operations/adopt/testing/scenario.ts";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
+import { eventually } from "../support/cluster.ts";
+import { lastingPort } from "../support/cluster-ports.ts";
+import { etcdOf } from "../support/etcd-adoption.ts";
+import { launchServer, scratchDirectory } from "../support/processes.ts";
 
 /**
  * Seeded scenarios with leader changes, overwritten tails, received snapshots and

@@ -4,12 +4,12 @@ import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { expect, onTestFinished } from "vitest";
-import type { DataDir } from "../../packages/server/src/data-dir/data-dir.js";
-import { saveReceivedDatabase } from "../../packages/server/src/state-machine/store/install-snapshot.js";
-import { LoopDisk, usableFileSystems } from "../support/loop-disk.js";
-import { scratchDirectory, startKvorum } from "../support/processes.js";
-import { kv, maintenance, put, Rpc } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import type { DataDir } from "../../packages/server/src/data-dir/data-dir.ts";
+import { saveReceivedDatabase } from "../../packages/server/src/state-machine/store/install-snapshot.ts";
+import { LoopDisk, usableFileSystems } from "../support/loop-disk.ts";
+import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** XFS sets space aside behind a growing file, as much as it has, and reports that space as used. */
 

@@ -2,19 +2,19 @@ import { execFileSync } from "node:child_process";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { expect } from "vitest";
-import { isOfAllVersions } from "../support/auth-before-37.js";
+import { isOfAllVersions } from "../support/auth-before-37.ts";
 import {
   comparable,
   comparableError,
   type Differences,
   differencesOf,
   plain,
-} from "../support/compare-responses.js";
-import { endsEtcd } from "../support/ends-etcd.js";
-import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
-import { type AuthOp, METHODS, RandomAuthOps, ROOT_PASSWORD } from "../support/random-auth-ops.js";
-import { auth, kv, lease, maintenance, put, Rpc, range } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/compare-responses.ts";
+import { endsEtcd } from "../support/ends-etcd.ts";
+import { findEtcd, startEtcd, startKvorum } from "../support/processes.ts";
+import { type AuthOp, METHODS, RandomAuthOps, ROOT_PASSWORD } from "../support/random-auth-ops.ts";
+import { auth, kv, lease, maintenance, put, Rpc, range } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * The same random requests about users, roles and keys, made by the same users, to a Kvorum node and

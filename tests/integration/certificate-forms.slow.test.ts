@@ -6,12 +6,12 @@ import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { readMetrics } from "@kvorum/client/relay";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Dialer } from "../../packages/server/src/replication/peer/http/dialer.js";
-import type { TlsConfig } from "../../packages/server/src/shared/config/config.js";
-import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
-import { commonNameOf } from "../../packages/server/src/shared/tls/common-name.js";
-import { createDialTls } from "../../packages/server/src/shared/tls/dial-tls.js";
-import { createServerTls } from "../../packages/server/src/shared/tls/server-tls.js";
+import { Dialer } from "../../packages/server/src/replication/peer/http/dialer.ts";
+import type { TlsConfig } from "../../packages/server/src/shared/config/config.ts";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
+import { commonNameOf } from "../../packages/server/src/shared/tls/common-name.ts";
+import { createDialTls } from "../../packages/server/src/shared/tls/dial-tls.ts";
+import { createServerTls } from "../../packages/server/src/shared/tls/server-tls.ts";
 import {
   EXTENSIONS,
   fileOf,
@@ -20,8 +20,8 @@ import {
   issue,
   issueCa,
   revoke,
-} from "../../packages/server/src/shared/tls/testing/issue.js";
-import { MUTUAL_TLS } from "../../packages/server/src/shared/tls/testing/test-tls.js";
+} from "../../packages/server/src/shared/tls/testing/issue.ts";
+import { MUTUAL_TLS } from "../../packages/server/src/shared/tls/testing/test-tls.ts";
 
 /** Certificates that Go accepts and Node does not, at every place that verifies one. */
 

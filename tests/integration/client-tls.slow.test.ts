@@ -6,8 +6,8 @@ import nodeTls from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readMetrics } from "../../packages/client/src/relay/read-metrics.js";
-import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.js";
+import { readMetrics } from "../../packages/client/src/relay/read-metrics.ts";
+import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.ts";
 
 /** The name that the client sends (SNI), and the one it verifies. The certificate has localhost and 127.0.0.1. */
 

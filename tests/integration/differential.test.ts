@@ -6,14 +6,14 @@ import {
   comparableError,
   type Differences,
   differencesOf,
-} from "../support/compare-responses.js";
-import { endsEtcd } from "../support/ends-etcd.js";
-import { diskEngines } from "../support/engines.js";
-import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
-import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.js";
-import { kv, maintenance, put, Rpc } from "../support/rpc.js";
-import { sampleSize } from "../support/sample.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/compare-responses.ts";
+import { endsEtcd } from "../support/ends-etcd.ts";
+import { diskEngines } from "../support/engines.ts";
+import { findEtcd, startEtcd, startKvorum } from "../support/processes.ts";
+import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.ts";
+import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
+import { sampleSize } from "../support/sample.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * The same random requests to a Kvorum node on each engine and to a real etcd: every response and

@@ -1,8 +1,8 @@
 import { request } from "node:http";
 import { expect } from "vitest";
-import { isBefore37 } from "../support/etcd-release.js";
-import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { isBefore37 } from "../support/etcd-release.ts";
+import { findEtcd, startEtcd, startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * The same requests in JSON to a Kvorum node and to a real etcd, one after the other: status, headers

@@ -2,10 +2,10 @@ import { expect } from "vitest";
 import {
   type OpenOptions,
   openWebSocket,
-} from "../../packages/server/src/api/gateway/testing/open-websocket.js";
-import { isBefore37 } from "../support/etcd-release.js";
-import { findEtcd, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+} from "../../packages/server/src/api/gateway/testing/open-websocket.ts";
+import { isBefore37 } from "../support/etcd-release.ts";
+import { findEtcd, startEtcd, startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** The same conversations over WebSocket with a Kvorum node and with a real etcd. */
 

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import { isBefore37 } from "../support/etcd-release.js";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import { RecipeTranscript } from "../support/recipe-transcript.js";
-import { auth, Rpc } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
+import { isBefore37 } from "../support/etcd-release.ts";
+import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
+import { RecipeTranscript } from "../support/recipe-transcript.ts";
+import { auth, Rpc } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * The same requests for locks and elections to a Kvorum node and to a real etcd: responses,

@@ -4,9 +4,9 @@ import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { Client, type TlsOptions } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
-import { readTls } from "../../packages/ctl/src/ctl/security.js";
-import { commonNameOf } from "../../packages/server/src/shared/tls/common-name.js";
-import { fileOf, issue, issueCa } from "../../packages/server/src/shared/tls/testing/issue.js";
+import { readTls } from "../../packages/ctl/src/ctl/security.ts";
+import { commonNameOf } from "../../packages/server/src/shared/tls/common-name.ts";
+import { fileOf, issue, issueCa } from "../../packages/server/src/shared/tls/testing/issue.ts";
 
 const ca = await issueCa();
 const own = await issue({ by: ca });

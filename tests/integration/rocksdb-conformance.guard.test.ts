@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { testEngine } from "@kvorum/conformance";
 import { test } from "vitest";
-import { diskEngines } from "../support/engines.js";
-import { sampleOf } from "../support/sample.js";
+import { diskEngines } from "../support/engines.ts";
+import { sampleOf } from "../support/sample.ts";
 
 /** The conformance kit on RocksDB. The other engines have it in their own folders. */
 

@@ -19,12 +19,12 @@ import { readMetrics } from "@kvorum/client/relay";
 import { MessageType } from "@kvorum/raft";
 import { startEmbedded } from "@kvorum/server";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.js";
-import { messageOf as raftMessage } from "../../packages/server/src/replication/peer/testing/messages.js";
-import { TestCluster } from "../../packages/server/src/replication/peer/testing/test-cluster.js";
-import { openEtcdKv } from "../../packages/server/src/shared/discovery/discovery-kv.js";
-import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.ts";
+import { messageOf as raftMessage } from "../../packages/server/src/replication/peer/testing/messages.ts";
+import { TestCluster } from "../../packages/server/src/replication/peer/testing/test-cluster.ts";
+import { openEtcdKv } from "../../packages/server/src/shared/discovery/discovery-kv.ts";
+import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /**
  * Every outgoing connection, behind a relay that accepts and says nothing, as a load balancer does
@@ -211,7 +211,7 @@ beforeAll(async () => {
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");
   // Loading these blocks the event loop, and a short deadline could pass before its dial.
   await tracedMember(`127.0.0.1:${await reservePort()}`);
-  await import("../../packages/backup/src/target/s3-target.js");
+  await import("../../packages/backup/src/target/s3-target.ts");
   for (const { name, run } of [...CASES, ...SLOW, DEAD]) {
     outcomes.set(
       name,

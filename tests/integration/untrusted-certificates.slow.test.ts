@@ -18,13 +18,13 @@ import {
   test,
   vi,
 } from "vitest";
-import { openTransport } from "../../bench/src/wire/transport.js";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { run } from "../../packages/ctl/src/test-support.js";
-import type { Asker } from "../../packages/server/src/api/ui/cluster-access.js";
-import { RemoteApi } from "../../packages/server/src/api/ui/remote-api.js";
-import { Dialer } from "../../packages/server/src/replication/peer/http/dialer.js";
-import { fileOf, issue, issueCa } from "../../packages/server/src/shared/tls/testing/issue.js";
+import { openTransport } from "../../bench/src/wire/transport.ts";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import type { Asker } from "../../packages/server/src/api/ui/cluster-access.ts";
+import { RemoteApi } from "../../packages/server/src/api/ui/remote-api.ts";
+import { Dialer } from "../../packages/server/src/replication/peer/http/dialer.ts";
+import { fileOf, issue, issueCa } from "../../packages/server/src/shared/tls/testing/issue.ts";
 
 /** Everything that dials with TLS trusts the system's CAs, and explains any other certificate. */
 

@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
 import { afterAll, beforeAll, expect } from "vitest";
-import { findV2Etcd } from "../support/etcd-release.js";
-import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import { RandomV2Requests } from "../support/random-v2-requests.js";
-import { testUnless } from "../support/skip.js";
-import { askV2, comparableV2, type V2Request } from "../support/v2-client.js";
+import { findV2Etcd } from "../support/etcd-release.ts";
+import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
+import { RandomV2Requests } from "../support/random-v2-requests.ts";
+import { testUnless } from "../support/skip.ts";
+import { askV2, comparableV2, type V2Request } from "../support/v2-client.ts";
 
 /** The same requests of the v2 API to Kvorum and to an etcd that still has it. */
 

@@ -9,10 +9,10 @@ import {
   dashboardQueries,
   RULES_FILE,
   whyNoPrometheus,
-} from "../support/prometheus.js";
-import { allMetrics } from "../support/reference/metrics-page.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
+} from "../support/prometheus.ts";
+import { allMetrics } from "../support/reference/metrics-page.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** A series with its values, one a minute, on a member in trouble and on a sound one. */
 type Input = readonly [series: string, troubled: string, sound: string];

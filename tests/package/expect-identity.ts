@@ -6,8 +6,8 @@ import { promisify } from "node:util";
 import type { Build } from "@kvorum/base/node";
 import { intoThreads } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
-import { launchServer, scratchDirectory, startEtcd } from "../support/processes.js";
-import { kv, put, Rpc } from "../support/rpc.js";
+import { launchServer, scratchDirectory, startEtcd } from "../support/processes.ts";
+import { kv, put, Rpc } from "../support/rpc.ts";
 
 /** What holds for each kind of install. `bin` is the folder with its commands. */
 

@@ -5,15 +5,15 @@ import { fileURLToPath } from "node:url";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock, thisBuild } from "@kvorum/base/node";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { startEtcd } from "../support/processes.js";
-import { kv, put, Rpc } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { startEtcd } from "../support/processes.ts";
+import { kv, put, Rpc } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import {
   expectBuildNamed,
   expectPagesNamed,
   expectSourceLines,
   identify,
-} from "./expect-identity.js";
+} from "./expect-identity.ts";
 
 /** How a build learns its version and commit, and where it names them. */
 

@@ -1,15 +1,15 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, test } from "vitest";
-import { removeScratch } from "../support/scratch.js";
-import { expectBuildNamed, identify } from "./expect-identity.js";
+import { removeScratch } from "../support/scratch.ts";
+import { expectBuildNamed, identify } from "./expect-identity.ts";
 import {
   expectCommandsAndModules,
   INSTALL_MAX_MS,
   install,
   root,
   run,
-} from "./installed-package.js";
+} from "./installed-package.ts";
 
 afterAll(removeScratch);
 

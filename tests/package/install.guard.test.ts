@@ -1,22 +1,22 @@
 import { cpSync, existsSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { sampleOf } from "../support/sample.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { sampleOf } from "../support/sample.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import {
   expectBuildNamed,
   expectManual,
   expectPagesNamed,
   expectSourceLines,
   identify,
-} from "./expect-identity.js";
+} from "./expect-identity.ts";
 import {
   expectCommandsAndModules,
   INSTALL_MAX_MS,
   install,
   root,
   run,
-} from "./installed-package.js";
+} from "./installed-package.ts";
 
 afterAll(removeScratch);
 

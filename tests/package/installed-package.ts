@@ -5,9 +5,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect } from "vitest";
-import { startEtcd } from "../support/processes.js";
-import { scratchDirectory } from "../support/scratch.js";
-import { enterConsole, startServedConsole } from "../support/served-console.js";
+import { startEtcd } from "../support/processes.ts";
+import { scratchDirectory } from "../support/scratch.ts";
+import { enterConsole, startServedConsole } from "../support/served-console.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 /** Installing from a clone downloads what builds the package. */

@@ -3,8 +3,8 @@ import { copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSyn
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { scratchDirectory } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { scratchDirectory } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /** What the executables do before a command's own code runs. */
 

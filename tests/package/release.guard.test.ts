@@ -13,16 +13,16 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { lastingPort } from "../support/cluster-ports.js";
-import { scratchDirectory } from "../support/processes.js";
-import { enterConsole, startServedConsole } from "../support/served-console.js";
+import { lastingPort } from "../support/cluster-ports.ts";
+import { scratchDirectory } from "../support/processes.ts";
+import { enterConsole, startServedConsole } from "../support/served-console.ts";
 import {
   expectBuildNamed,
   expectManual,
   expectPagesNamed,
   expectSourceLines,
   identify,
-} from "./expect-identity.js";
+} from "./expect-identity.ts";
 
 /** The archive for machines without Node, in an environment that has none. */
 

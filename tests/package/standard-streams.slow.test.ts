@@ -6,8 +6,8 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, onTestFinished } from "vitest";
-import { scratchDirectory } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { scratchDirectory } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 
 /**
  * Outputs that are shared with other programs, or that nobody reads. What Node's `spawn` calls a

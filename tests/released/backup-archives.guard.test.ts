@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { afterAll, expect, test } from "vitest";
-import { backupJson } from "../support/backup.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
+import { backupJson } from "../support/backup.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 afterAll(removeScratch);
 

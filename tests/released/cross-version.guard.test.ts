@@ -6,15 +6,15 @@ import { promisify } from "node:util";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { afterAll, expect, onTestFinished } from "vitest";
-import { asRoot, backupJson, type Call, enableAuth, readState } from "../support/backup.js";
-import { archived, Load, restoredState } from "../support/backup-drill.js";
-import { eventually, TestCluster } from "../support/cluster.js";
-import type { ClusterMember } from "../support/cluster-member.js";
-import { startEtcd } from "../support/processes.js";
-import { kv, put, Rpc, range } from "../support/rpc.js";
-import { removeScratch, scratchDirectory } from "../support/scratch.js";
-import { testUnless } from "../support/skip.js";
-import { buildPreviousRelease, PREVIOUS, whyNoHistory } from "./previous-release.js";
+import { asRoot, backupJson, type Call, enableAuth, readState } from "../support/backup.ts";
+import { archived, Load, restoredState } from "../support/backup-drill.ts";
+import { eventually, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember } from "../support/cluster-member.ts";
+import { startEtcd } from "../support/processes.ts";
+import { kv, put, Rpc, range } from "../support/rpc.ts";
+import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { testUnless } from "../support/skip.ts";
+import { buildPreviousRelease, PREVIOUS, whyNoHistory } from "./previous-release.ts";
 
 /** A rolling upgrade from the previous release and a downgrade, as the manual has them. */
 

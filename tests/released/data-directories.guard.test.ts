@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
-import { backupJson } from "../support/backup.js";
+import { backupJson } from "../support/backup.ts";
 
 test.each([
   ["4d62c22", "lmdb", 1],

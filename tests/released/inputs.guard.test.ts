@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type ServerProcess, startKvorum } from "../support/processes.js";
-import { scratchDirectory } from "../support/scratch.js";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
+import { scratchDirectory } from "../support/scratch.ts";
 
 /** Unusual inputs with which the release did what was asked. They may get a warning, but no refusal. */
 

@@ -3,11 +3,11 @@
 import { createHash } from "node:crypto";
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { limits } from "../../packages/mvcc/src/limits.js";
-import { openStore } from "../../packages/mvcc/src/testing/open-store.js";
-import { deleteOf, op, putOf, txnOf } from "../../packages/mvcc/src/testing/requests.js";
-import { AppliedHistory } from "../../packages/server/src/data-dir/history/applied-history.js";
-import { entryOf } from "../../packages/server/src/data-dir/history/test-support.js";
+import { limits } from "../../packages/mvcc/src/limits.ts";
+import { openStore } from "../../packages/mvcc/src/testing/open-store.ts";
+import { deleteOf, op, putOf, txnOf } from "../../packages/mvcc/src/testing/requests.ts";
+import { AppliedHistory } from "../../packages/server/src/data-dir/history/applied-history.ts";
+import { entryOf } from "../../packages/server/src/data-dir/history/test-support.ts";
 
 const ENTRIES = 1_500;
 const TERM_ENTRIES = 400;

@@ -5,13 +5,13 @@ import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { OfflineStore } from "@kvorum/server/backup";
 import { expect, test } from "vitest";
-import type { MemberParts } from "../../packages/server/src/boot/open-member.js";
-import { MemberSource } from "../../packages/server/src/operations/backup/member-source.js";
-import { peersOf } from "../../packages/server/src/operations/backup/node-backup.js";
-import type { Member } from "../../packages/server/src/process/member/member.js";
-import { proposeOnce } from "../../packages/server/src/replication/consensus/proposals/propose-once.js";
-import { put } from "../support/rpc.js";
-import { SimulatedMember } from "../support/simulated-member.js";
+import type { MemberParts } from "../../packages/server/src/boot/open-member.ts";
+import { MemberSource } from "../../packages/server/src/operations/backup/member-source.ts";
+import { peersOf } from "../../packages/server/src/operations/backup/node-backup.ts";
+import type { Member } from "../../packages/server/src/process/member/member.ts";
+import { proposeOnce } from "../../packages/server/src/replication/consensus/proposals/propose-once.ts";
+import { put } from "../support/rpc.ts";
+import { SimulatedMember } from "../support/simulated-member.ts";
 
 /** The backlog in a member's WAL, whose segments have 16 KiB here. */
 

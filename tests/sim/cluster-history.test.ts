@@ -1,4 +1,4 @@
-import { describeSeeds } from "./cluster/seeds.js";
+import { describeSeeds } from "./cluster/seeds.ts";
 
 /**
  * The simulation of cluster.test.ts, in a cluster that was made from another one with the same ids

@@ -1,5 +1,5 @@
-import { runJoinSeed } from "./cluster/run-join-seed.js";
-import { describeSeeds } from "./cluster/seeds.js";
+import { runJoinSeed } from "./cluster/run-join-seed.ts";
+import { describeSeeds } from "./cluster/seeds.ts";
 
 /**
  * Clusters whose members have only --join, under kills, partitions, lost disks, several joiners at

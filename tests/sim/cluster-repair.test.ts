@@ -1,4 +1,4 @@
-import { describeSeeds } from "./cluster/seeds.js";
+import { describeSeeds } from "./cluster/seeds.ts";
 
 /**
  * The simulation of cluster.test.ts, with damage to the stores of all members but one, crashes

@@ -1,4 +1,4 @@
-import { describeSeeds } from "./cluster/seeds.js";
+import { describeSeeds } from "./cluster/seeds.ts";
 
 /**
  * Three and five whole members in one process, on a simulated clock, disks and network, under

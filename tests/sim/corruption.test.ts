@@ -3,9 +3,9 @@ import { BackendError } from "@kvorum/backends";
 import { createPrng, type FileSystem } from "@kvorum/base";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { expect, test, vi } from "vitest";
-import type { MemberOptions } from "../../packages/server/src/boot/member-options.js";
-import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
-import { SimulatedMember } from "../support/simulated-member.js";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
+import { SimulatedMember } from "../support/simulated-member.ts";
 
 /** A sole member in simulated time, whose engine loses a record behind its back. */
 

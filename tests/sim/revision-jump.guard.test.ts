@@ -1,12 +1,12 @@
 import { decodeProposal, etcdserverpb } from "@kvorum/api";
 import { type Entry, EntryType, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { putOf } from "./cluster/clients.js";
-import { restore, snapshotOf } from "./cluster/former-cluster.js";
-import type { Machine } from "./cluster/machine.js";
-import { describeSeeds } from "./cluster/seeds.js";
-import { SimulatedCluster } from "./cluster/simulated-cluster.js";
-import { World } from "./cluster/world.js";
+import { putOf } from "./cluster/clients.ts";
+import { restore, snapshotOf } from "./cluster/former-cluster.ts";
+import type { Machine } from "./cluster/machine.ts";
+import { describeSeeds } from "./cluster/seeds.ts";
+import { SimulatedCluster } from "./cluster/simulated-cluster.ts";
+import { World } from "./cluster/world.ts";
 
 const { put } = etcdserverpb.KVDefinition.methods;
 const { memberAdd } = etcdserverpb.ClusterDefinition.methods;

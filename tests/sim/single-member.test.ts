@@ -10,15 +10,15 @@ import {
 } from "@kvorum/api";
 import { type CrashMode, createPrng, type Prng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { deleteRange, put, range } from "../support/rpc.js";
-import { SimulatedMember } from "../support/simulated-member.js";
+import { deleteRange, put, range } from "../support/rpc.ts";
+import { SimulatedMember } from "../support/simulated-member.ts";
 import {
   type SeenEvent,
   stampedValue,
   stampOf,
   type Write,
   WriteLedger,
-} from "../support/write-ledger.js";
+} from "../support/write-ledger.ts";
 
 /**
  * A member on a simulated disk, written to at random, crashed at random, restarted: what it

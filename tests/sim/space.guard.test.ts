@@ -2,11 +2,11 @@ import { etcdserverpb as pb } from "@kvorum/api";
 import { BackendError, type Engine } from "@kvorum/backends";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import type { MemberOptions } from "../../packages/server/src/boot/member-options.js";
-import { NO_METADATA } from "../../packages/server/src/operations/diagnostics/v2-calls.js";
-import { createInnerPeer } from "../../packages/server/src/shared/http/inner-peer.js";
-import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.js";
-import { SimulatedMember } from "../support/simulated-member.js";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
+import { NO_METADATA } from "../../packages/server/src/operations/diagnostics/v2-calls.ts";
+import { createInnerPeer } from "../../packages/server/src/shared/http/inner-peer.ts";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
+import { SimulatedMember } from "../support/simulated-member.ts";
 
 const QUOTA_BYTES = 400_000;
 const VALUE = Buffer.alloc(4_000);

@@ -6,10 +6,10 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { owned } from "./children.js";
-import { eventually } from "./cluster.js";
-import { lastingPort } from "./cluster-ports.js";
-import { findOnPath, scratchDirectory } from "./processes.js";
+import { owned } from "./children.ts";
+import { eventually } from "./cluster.ts";
+import { lastingPort } from "./cluster-ports.ts";
+import { findOnPath, scratchDirectory } from "./processes.ts";
 
 /** A real kube-apiserver on loopback, and its administrator's requests. */
 export interface ApiServer {

@@ -1,5 +1,5 @@
 import type { etcdserverpb } from "@kvorum/api";
-import type { AuthOp } from "./random-auth-ops.js";
+import type { AuthOp } from "./random-auth-ops.ts";
 
 /**
  * Requests that etcd before 3.7 allows to others, does not know, or responds to with other fields.

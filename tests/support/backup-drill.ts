@@ -12,15 +12,15 @@ import {
   enableAuth,
   readState,
   readUnversioned,
-} from "./backup.js";
-import { eventually, TestCluster } from "./cluster.js";
-import type { Program } from "./cluster-member.js";
-import { whyNotMixed } from "./etcd-release.js";
-import { findEtcd, findRestorer, startEtcd, startKvorum } from "./processes.js";
-import { auth, deleteRange, kv, lease, put, Rpc } from "./rpc.js";
-import { S3_ENV } from "./s3-server.js";
-import { sampleSize } from "./sample.js";
-import { scratchDirectory } from "./scratch.js";
+} from "./backup.ts";
+import { eventually, TestCluster } from "./cluster.ts";
+import type { Program } from "./cluster-member.ts";
+import { whyNotMixed } from "./etcd-release.ts";
+import { findEtcd, findRestorer, startEtcd, startKvorum } from "./processes.ts";
+import { auth, deleteRange, kv, lease, put, Rpc } from "./rpc.ts";
+import { S3_ENV } from "./s3-server.ts";
+import { sampleSize } from "./sample.ts";
+import { scratchDirectory } from "./scratch.ts";
 
 /** A cluster under load and faults is destroyed, and restored to revisions at which it was read. */
 

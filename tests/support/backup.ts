@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { auth, kv, lease, maintenance, type Rpc, range } from "./rpc.js";
+import { auth, kv, lease, maintenance, type Rpc, range } from "./rpc.ts";
 
 const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 

@@ -3,12 +3,12 @@ import { type ServiceError, status } from "@grpc/grpc-js";
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
 import { expect } from "vitest";
-import { eventually } from "./cluster.js";
-import { sleep } from "./cluster-load.js";
-import type { ClusterMember } from "./cluster-member.js";
-import { plain } from "./compare-responses.js";
-import { METHODS, type RandomOp, RandomOps } from "./random-ops.js";
-import { kv, put, type Rpc, range } from "./rpc.js";
+import { eventually } from "./cluster.ts";
+import { sleep } from "./cluster-load.ts";
+import type { ClusterMember } from "./cluster-member.ts";
+import { plain } from "./compare-responses.ts";
+import { METHODS, type RandomOp, RandomOps } from "./random-ops.ts";
+import { kv, put, type Rpc, range } from "./rpc.ts";
 
 type RangeRequest = etcdserverpb.RangeRequest;
 type Listed = Pick<etcdserverpb.RangeResponse, "kvs"> & Partial<etcdserverpb.RangeResponse>;

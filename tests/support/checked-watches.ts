@@ -2,12 +2,12 @@ import { isDeepStrictEqual } from "node:util";
 import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
 import { expect } from "vitest";
-import { KEYS } from "./checked-load.js";
-import { eventually } from "./cluster.js";
-import { sleep } from "./cluster-load.js";
-import type { ClusterMember } from "./cluster-member.js";
-import { plain } from "./compare-responses.js";
-import { kv, range } from "./rpc.js";
+import { KEYS } from "./checked-load.ts";
+import { eventually } from "./cluster.ts";
+import { sleep } from "./cluster-load.ts";
+import type { ClusterMember } from "./cluster-member.ts";
+import { plain } from "./compare-responses.ts";
+import { kv, range } from "./rpc.ts";
 
 type Event = mvccpb.Event;
 type Create = etcdserverpb.WatchCreateRequest;

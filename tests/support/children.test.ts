@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { endChildren } from "./children.js";
-import { kvorumOn, TestCluster } from "./cluster.js";
-import { startKvorum } from "./processes.js";
+import { endChildren } from "./children.ts";
+import { kvorumOn, TestCluster } from "./cluster.ts";
+import { startKvorum } from "./processes.ts";
 
 test("servers that a test has left behind are ended", async () => {
   const server = await startKvorum("memory");

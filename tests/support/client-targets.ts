@@ -1,8 +1,8 @@
 import { Client } from "@kvorum/client";
 import { type EmbeddedClientOptions, startEmbedded } from "@kvorum/server";
 import { test } from "vitest";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "./processes.js";
-import { testUnless } from "./skip.js";
+import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "./processes.ts";
+import { testUnless } from "./skip.ts";
 
 /** A server for the client's tests. */
 export interface ClientTarget {

@@ -1,10 +1,10 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect } from "vitest";
-import { settled, type TestCluster } from "./cluster.js";
-import { dividesEtcd36, endsEtcd } from "./ends-etcd.js";
-import { isBefore37 } from "./etcd-release.js";
-import { type AuthOp, METHODS, RandomAuthOps, ROOT_PASSWORD } from "./random-auth-ops.js";
-import { auth, type Rpc } from "./rpc.js";
+import { settled, type TestCluster } from "./cluster.ts";
+import { dividesEtcd36, endsEtcd } from "./ends-etcd.ts";
+import { isBefore37 } from "./etcd-release.ts";
+import { type AuthOp, METHODS, RandomAuthOps, ROOT_PASSWORD } from "./random-auth-ops.ts";
+import { auth, type Rpc } from "./rpc.ts";
 
 /** Users and roles of a cluster whose members may be programs of several kinds. */
 

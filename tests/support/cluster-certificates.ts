@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import { findOnPath } from "./processes.js";
+import { findOnPath } from "./processes.ts";
 
 /** One authority and one certificate of it, which servers, peers and clients share. */
 export interface Certificates {

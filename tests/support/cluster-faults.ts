@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
-import { eventually, idOf, settled, type TestCluster } from "./cluster.js";
-import { type RecordedLoad, sleep } from "./cluster-load.js";
-import type { ClusterMember, Program } from "./cluster-member.js";
-import type { NetworkPlace, PeerNetwork } from "./cluster-network.js";
-import { DEADLINE_MS } from "./deadline.js";
+import { eventually, idOf, settled, type TestCluster } from "./cluster.ts";
+import { type RecordedLoad, sleep } from "./cluster-load.ts";
+import type { ClusterMember, Program } from "./cluster-member.ts";
+import type { NetworkPlace, PeerNetwork } from "./cluster-network.ts";
+import { DEADLINE_MS } from "./deadline.ts";
 
 const cluster = etcdserverpb.ClusterDefinition.methods;
 

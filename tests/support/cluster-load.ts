@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
-import type { TestCluster } from "./cluster.js";
-import type { ClusterMember } from "./cluster-member.js";
-import type { HistoryEntry, RegisterOperation, RegisterValue } from "./linearizability.js";
-import { kv, put, range } from "./rpc.js";
+import type { TestCluster } from "./cluster.ts";
+import type { ClusterMember } from "./cluster-member.ts";
+import type { HistoryEntry, RegisterOperation, RegisterValue } from "./linearizability.ts";
+import { kv, put, range } from "./rpc.ts";
 
 const CLIENTS = 10;
 /** Few, so that clients meet on them. */

@@ -2,9 +2,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import { owned } from "./children.js";
-import { NO_REPAIR } from "./no-repair.js";
-import { Rpc } from "./rpc.js";
+import { owned } from "./children.ts";
+import { NO_REPAIR } from "./no-repair.ts";
+import { Rpc } from "./rpc.ts";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const LOG_CHARACTERS_MAX = 400_000;

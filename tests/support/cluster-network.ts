@@ -1,7 +1,7 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
-import { DelayLine } from "../../bench/src/distance/delay-line.js";
-import { lastingPort } from "./cluster-ports.js";
+import { DelayLine } from "../../bench/src/distance/delay-line.ts";
+import { lastingPort } from "./cluster-ports.ts";
 
 /** A member as the network tells it apart. */
 export interface NetworkPlace {

@@ -1,5 +1,5 @@
 import { apiErrorText, type etcdserverpb } from "@kvorum/api";
-import type { RandomOp } from "./random-ops.js";
+import type { RandomOp } from "./random-ops.ts";
 
 type KeyValue = etcdserverpb.RangeResponse["kvs"][number];
 type RangeRequest = etcdserverpb.RangeRequest;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { reservePort } from "@kvorum/base/testing";
 import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { onTestFinished } from "vitest";
-import { scratchDirectory } from "./scratch.js";
+import { scratchDirectory } from "./scratch.ts";
 
 /** Members in the test's process, without client listeners. They are stopped when the test ends. */
 export class EmbeddedCluster {

@@ -1,5 +1,5 @@
 import type { etcdserverpb } from "@kvorum/api";
-import type { RandomOp } from "./random-ops.js";
+import type { RandomOp } from "./random-ops.ts";
 
 /**
  * Whether a transaction is one that a real etcd (3.7.1) admits and that may end all its members: a

@@ -1,4 +1,4 @@
-import { loadLibrary } from "../../packages/rocksdb/src/library.js";
+import { loadLibrary } from "../../packages/rocksdb/src/library.ts";
 
 /**
  * The engines that keep their data on disk, for the tests of kills, power losses and equality with

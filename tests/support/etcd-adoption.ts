@@ -4,9 +4,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { findV2Etcd, isBefore37 } from "./etcd-release.js";
-import { findEtcd } from "./processes.js";
-import { testUnless } from "./skip.js";
+import { findV2Etcd, isBefore37 } from "./etcd-release.ts";
+import { findEtcd } from "./processes.ts";
+import { testUnless } from "./skip.ts";
 
 const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 

@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { findEtcd, findOnPath } from "./processes.js";
+import { findEtcd, findOnPath } from "./processes.ts";
 
 /** Major and minor version of an etcd. */
 function releaseOf(etcd: string): readonly [major: number, minor: number] {

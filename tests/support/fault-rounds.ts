@@ -1,12 +1,12 @@
 import { createPrng, type Prng } from "@kvorum/base";
-import { kvorumOn, TestCluster } from "./cluster.js";
-import { COMPACTION_ARGS, FAULTS, type FaultName } from "./cluster-faults.js";
-import { RecordedLoad, sleep } from "./cluster-load.js";
-import type { Program } from "./cluster-member.js";
-import { PeerNetwork } from "./cluster-network.js";
-import { checkLinearizability } from "./linearizability.js";
-import { findEtcd } from "./processes.js";
-import { kv, range } from "./rpc.js";
+import { kvorumOn, TestCluster } from "./cluster.ts";
+import { COMPACTION_ARGS, FAULTS, type FaultName } from "./cluster-faults.ts";
+import { RecordedLoad, sleep } from "./cluster-load.ts";
+import type { Program } from "./cluster-member.ts";
+import { PeerNetwork } from "./cluster-network.ts";
+import { checkLinearizability } from "./linearizability.ts";
+import { findEtcd } from "./processes.ts";
+import { kv, range } from "./rpc.ts";
 
 const HEARTBEAT_MS = 50;
 const ELECTION_TIMEOUT_MS = 500;

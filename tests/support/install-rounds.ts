@@ -1,10 +1,10 @@
 import { createPrng, type Prng } from "@kvorum/base";
-import { eventually, kvorumOn, TestCluster } from "./cluster.js";
-import { COMPACTION_ARGS } from "./cluster-faults.js";
-import { sleep } from "./cluster-load.js";
-import type { ClusterMember } from "./cluster-member.js";
-import { PowerDisk, powerFileSystems } from "./power-disk.js";
-import { deleteRange, kv, put } from "./rpc.js";
+import { eventually, kvorumOn, TestCluster } from "./cluster.ts";
+import { COMPACTION_ARGS } from "./cluster-faults.ts";
+import { sleep } from "./cluster-load.ts";
+import type { ClusterMember } from "./cluster-member.ts";
+import { PowerDisk, powerFileSystems } from "./power-disk.ts";
+import { deleteRange, kv, put } from "./rpc.ts";
 
 const KEYS = 6_000;
 const VALUE_BYTES_MAX = 900;

@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
-import { deleteRange, kv, put, type Rpc } from "./rpc.js";
-import { stampedValue, type Write, type WriteLedger } from "./write-ledger.js";
+import { deleteRange, kv, put, type Rpc } from "./rpc.ts";
+import { stampedValue, type Write, type WriteLedger } from "./write-ledger.ts";
 
 const CLIENTS = 24;
 /** Keys of each client; nobody else writes them, so its writes to them are in its own order. */

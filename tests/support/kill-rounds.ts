@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
-import { KillLoad } from "./kill-load.js";
-import { PowerDisk, powerFileSystems } from "./power-disk.js";
-import { type LaunchedServer, launchKvorum, scratchDirectory } from "./processes.js";
-import { kv, maintenance, Rpc } from "./rpc.js";
-import { type CheckedStore, checkStore } from "./store-check.js";
-import { WriteLedger } from "./write-ledger.js";
+import { KillLoad } from "./kill-load.ts";
+import { PowerDisk, powerFileSystems } from "./power-disk.ts";
+import { type LaunchedServer, launchKvorum, scratchDirectory } from "./processes.ts";
+import { kv, maintenance, Rpc } from "./rpc.ts";
+import { type CheckedStore, checkStore } from "./store-check.ts";
+import { WriteLedger } from "./write-ledger.ts";
 
 /** When in its life a server is killed. */
 const MOMENTS = ["load", "large", "compaction", "defragmentation", "start", "stop"] as const;

@@ -5,7 +5,7 @@ import {
   type HistoryEntry,
   type RegisterOperation,
   type RegisterValue,
-} from "./linearizability.js";
+} from "./linearizability.ts";
 
 const read = (value: RegisterValue): RegisterOperation => ({ kind: "read", value });
 const write = (value: RegisterValue): RegisterOperation => ({ kind: "write", value });

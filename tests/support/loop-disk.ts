@@ -1,5 +1,5 @@
 import { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "@kvorum/conformance";
-import { scratchDirectory } from "./processes.js";
+import { scratchDirectory } from "./processes.ts";
 
 export { type FileSystemName, LoopDisk };
 

@@ -1,8 +1,8 @@
 import type { Client } from "@kvorum/client";
 import { expect } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { type RunOptions, run } from "../../packages/ctl/src/test-support.js";
-import { eventually } from "./cluster.js";
+import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { type RunOptions, run } from "../../packages/ctl/src/test-support.ts";
+import { eventually } from "./cluster.ts";
 
 /** kvorumctl in this process, against these endpoints. */
 export function ctlAt(...endpoints: string[]) {

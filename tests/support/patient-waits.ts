@@ -1,6 +1,6 @@
 // vitest's configuration has a timeout for `expect.poll`, but none for these two.
 import { vi } from "vitest";
-import { DEADLINE_MS } from "./deadline.js";
+import { DEADLINE_MS } from "./deadline.ts";
 
 type Options = Parameters<typeof vi.waitFor>[1];
 

@@ -4,9 +4,9 @@ import { chownSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { owned } from "./children.js";
-import { lastingPort } from "./cluster-ports.js";
-import { findOnPath, scratchDirectory } from "./processes.js";
+import { owned } from "./children.ts";
+import { lastingPort } from "./cluster-ports.ts";
+import { findOnPath, scratchDirectory } from "./processes.ts";
 
 /** A real Patroni with its PostgreSQL, on loopback. */
 export interface Patroni {

@@ -2,9 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import type { FileSystemName } from "./loop-disk.js";
-import { PowerDisk, powerFileSystems } from "./power-disk.js";
-import { scratchDirectory } from "./processes.js";
+import type { FileSystemName } from "./loop-disk.ts";
+import { PowerDisk, powerFileSystems } from "./power-disk.ts";
+import { scratchDirectory } from "./processes.ts";
 
 const CUTS = 8;
 

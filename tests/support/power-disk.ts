@@ -1,5 +1,5 @@
 import { type FileSystemName, PowerDisk } from "@kvorum/conformance";
-import { usableFileSystems } from "./loop-disk.js";
+import { usableFileSystems } from "./loop-disk.ts";
 
 export { PowerDisk };
 

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { parse, stringify } from "yaml";
-import { owned } from "./children.js";
-import { eventually } from "./cluster.js";
-import { lastingPort } from "./cluster-ports.js";
-import { findOnPath, scratchDirectory } from "./processes.js";
+import { owned } from "./children.ts";
+import { eventually } from "./cluster.ts";
+import { lastingPort } from "./cluster-ports.ts";
+import { findOnPath, scratchDirectory } from "./processes.ts";
 
 const packaged = (name: string) =>
   fileURLToPath(new URL(`../../packaging/${name}`, import.meta.url));

@@ -1,5 +1,5 @@
 // Finds the messages that a page of the manual quotes, and looks them up in the source.
-import { PLACEHOLDER, type SourceFile, stringsOf } from "./source-texts.js";
+import { PLACEHOLDER, type SourceFile, stringsOf } from "./source-texts.ts";
 
 const FENCED_BLOCK = /^ *```.*\n[\s\S]*?^ *```/gm;
 const CODE_SPAN = /`([^`]+)`/g;

@@ -1,7 +1,7 @@
 import { type authpb, etcdserverpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
-import { type RandomOp, RandomOps, METHODS as STORE_METHODS } from "./random-ops.js";
-import { auth, cluster, lease, maintenance } from "./rpc.js";
+import { type RandomOp, RandomOps, METHODS as STORE_METHODS } from "./random-ops.ts";
+import { auth, cluster, lease, maintenance } from "./rpc.ts";
 
 /** Who makes a request: nobody, someone with a token that was never given, or a user. */
 export type Caller =

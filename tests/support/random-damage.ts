@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
 import type { Prng } from "@kvorum/base";
-import { TableCursor } from "../../packages/backends/src/engines/leveldb/format/table-cursor.js";
+import { TableCursor } from "../../packages/backends/src/engines/leveldb/format/table-cursor.ts";
 import {
   endOf,
   readTable,
-} from "../../packages/backends/src/engines/leveldb/format/table-format.js";
+} from "../../packages/backends/src/engines/leveldb/format/table-format.ts";
 
 /**
  * Seeded damage to a store's files, and what each damage may cost. The cost is worked out from the

@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
-import { deleteRange, kv, lease, put, range } from "./rpc.js";
+import { deleteRange, kv, lease, put, range } from "./rpc.ts";
 
 /** A request of the differential test, with what it needs to be sent and compared. */
 export type RandomOp =

@@ -1,5 +1,5 @@
 import type { Prng } from "@kvorum/base";
-import type { V2Request } from "./v2-client.js";
+import type { V2Request } from "./v2-client.ts";
 
 const NAMES = ["a", "b", "c", "_h", "%C3%A9", "x%20y"] as const;
 const VALUES = ["", "1", "2", "%3C%26%3E", "two+words", "%e4%b8%ad"] as const;

@@ -1,7 +1,7 @@
 import { status } from "@grpc/grpc-js";
 import { v3electionpb } from "@kvorum/api";
-import { plain } from "./compare-responses.js";
-import { deleteRange, election, kv, lease, lock, type Rpc, range } from "./rpc.js";
+import { plain } from "./compare-responses.ts";
+import { deleteRange, election, kv, lease, lock, type Rpc, range } from "./rpc.ts";
 
 /** How long a server may take for what it does by itself. */
 const WITHIN_MS = 60_000;

@@ -1,7 +1,7 @@
 import { beforeEach, expect } from "vitest";
 // Not setup files themselves: those run again for each file of tests, and would be added each time.
-import "./compare-bytes.js";
-import "./patient-waits.js";
+import "./compare-bytes.ts";
+import "./patient-waits.ts";
 
 /**
  * A test that asserts nothing can't fail, and so it fails. Left out are engines, whose conformance

@@ -7,7 +7,7 @@ import {
   status,
 } from "@grpc/grpc-js";
 import { etcdserverpb, v3electionpb, v3lockpb } from "@kvorum/api";
-import { DEADLINE_MS } from "./deadline.js";
+import { DEADLINE_MS } from "./deadline.ts";
 
 /** A message type of the generated code. */
 interface MessageType<Message> {

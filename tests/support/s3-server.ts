@@ -7,9 +7,9 @@ import { fileURLToPath } from "node:url";
 import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
 import { reservePort } from "@kvorum/base/testing";
 import { vi } from "vitest";
-import { owned } from "./children.js";
-import type { Certificates } from "./cluster-certificates.js";
-import { findOnPath, scratchDirectory } from "./processes.js";
+import { owned } from "./children.ts";
+import type { Certificates } from "./cluster-certificates.ts";
+import { findOnPath, scratchDirectory } from "./processes.ts";
 
 /** Static credentials, and no look-up of others. For this process and for members. */
 export const S3_ENV = {

@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client } from "@kvorum/client";
-import { run } from "../../packages/ctl/src/test-support.js";
-import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { startEmbedded } from "../../packages/server/src/embed.js";
-import { scratchDirectory, startEtcd } from "./processes.js";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { scratchDirectory, startEtcd } from "./processes.ts";
 
 export interface StartOptions {
   readonly flags?: Readonly<Record<string, string | number | boolean>>;

@@ -11,7 +11,7 @@ import {
   type View,
 } from "@kvorum/backends";
 import { bytesToLatin1, equalBytes, type FileSystem, type Prng } from "@kvorum/base";
-import { freeze, type Volume } from "../../packages/backends/src/engines/memory/disk.js";
+import { freeze, type Volume } from "../../packages/backends/src/engines/memory/disk.ts";
 
 /** "corrupt" fails its checksum when it is read. Nothing gives "wrong" away: it is old, or absent. */
 type Flaw = "corrupt" | "wrong";

@@ -7,15 +7,15 @@ import {
   syncNames,
   type Timer,
 } from "@kvorum/base";
-import type { MemberOptions } from "../../packages/server/src/boot/member-options.js";
-import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.js";
-import { restoreSnapshot } from "../../packages/server/src/data-dir/snapshot/restore-snapshot.js";
-import type { RepairHost } from "../../packages/server/src/operations/repair/repair-and-reopen.js";
-import { Member } from "../../packages/server/src/process/member/member.js";
-import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.js";
-import { gates } from "../../packages/server/src/shared/config/feature-gates.js";
-import { createMetrics } from "../../packages/server/src/shared/observe/metrics.js";
-import { SimulatedEngine } from "./simulated-engine.js";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
+import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
+import { restoreSnapshot } from "../../packages/server/src/data-dir/snapshot/restore-snapshot.ts";
+import type { RepairHost } from "../../packages/server/src/operations/repair/repair-and-reopen.ts";
+import { Member } from "../../packages/server/src/process/member/member.ts";
+import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.ts";
+import { gates } from "../../packages/server/src/shared/config/feature-gates.ts";
+import { createMetrics } from "../../packages/server/src/shared/observe/metrics.ts";
+import { SimulatedEngine } from "./simulated-engine.ts";
 
 const PEER_URL = "http://127.0.0.1:1";
 const DATA_DIR = "/data";

@@ -1,5 +1,5 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { type Tier, tierOf } from "./tiers.js";
+import { type Tier, tierOf } from "./tiers.ts";
 
 const ORDER: readonly Tier[] = ["kit", "guard", "sample", "quick"];
 

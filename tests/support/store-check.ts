@@ -1,6 +1,6 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
-import { kv, maintenance, type Rpc, range } from "./rpc.js";
-import { type ExpectedKey, type SeenEvent, stampOf, type WriteLedger } from "./write-ledger.js";
+import { kv, maintenance, type Rpc, range } from "./rpc.ts";
+import { type ExpectedKey, type SeenEvent, stampOf, type WriteLedger } from "./write-ledger.ts";
 
 /** Every key of the store. */
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { allTestFiles, drawSample, filesLeftOut, tierOf } from "./tiers.js";
+import { allTestFiles, drawSample, filesLeftOut, tierOf } from "./tiers.ts";
 
 const files = allTestFiles();
 const sampled = files.filter((file) => tierOf(file) === "sample");

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import type { ClusterMember } from "./cluster-member.js";
-import { kv, put, range } from "./rpc.js";
+import type { ClusterMember } from "./cluster-member.ts";
+import { kv, put, range } from "./rpc.ts";
 
 const KEY = Buffer.from("counted");
 const WRITERS = 16;

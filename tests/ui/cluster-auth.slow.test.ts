@@ -1,11 +1,11 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { DEADLINE_MS } from "../support/deadline.js";
-import { findEtcd } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
-import { base64, type ConsoleCluster, callOf, startRealEtcd } from "./console-clusters.js";
-import { launchBrowser, noBrowser } from "./support.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
+import { findEtcd } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
+import { base64, type ConsoleCluster, callOf, startRealEtcd } from "./console-clusters.ts";
+import { launchBrowser, noBrowser } from "./support.ts";
 
 /** Authentication where one server's verdict is not enough: on three members, and with etcd. */
 

@@ -1,8 +1,8 @@
 import type { Page } from "playwright-core";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { findEtcd, startEtcd } from "../support/processes.js";
-import { Relay } from "./relay.js";
-import { serveConsole } from "./support.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { findEtcd, startEtcd } from "../support/processes.ts";
+import { Relay } from "./relay.ts";
+import { serveConsole } from "./support.ts";
 
 /** A cluster that the console is opened for. */
 export interface ConsoleCluster {

@@ -1,8 +1,8 @@
 import type { Browser, Locator, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, expect } from "vitest";
-import { testUnless } from "../support/skip.js";
-import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.js";
-import { launchBrowser, noBrowser } from "./support.js";
+import { testUnless } from "../support/skip.ts";
+import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.ts";
+import { launchBrowser, noBrowser } from "./support.ts";
 
 /** What is typed, and the focus, while responses are slow or lost and the user goes on. */
 

@@ -2,10 +2,10 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import type { ServedConsole } from "../support/served-console.js";
-import { testUnless } from "../support/skip.js";
-import { complaintsOf, launchBrowser, noBrowser, serveConsole } from "./support.js";
+import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
+import type { ServedConsole } from "../support/served-console.ts";
+import { testUnless } from "../support/skip.ts";
+import { complaintsOf, launchBrowser, noBrowser, serveConsole } from "./support.ts";
 
 /**
  * The console at a member and by `kvorumctl ui`, in a real browser, beside pages of other sites.

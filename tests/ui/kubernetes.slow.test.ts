@@ -1,7 +1,7 @@
 import { expect, onTestFinished } from "vitest";
-import { testUnless } from "../support/skip.js";
-import { base64, put, startEngines } from "./console-clusters.js";
-import { complaintsOf, launchBrowser, noBrowser } from "./support.js";
+import { testUnless } from "../support/skip.ts";
+import { base64, put, startEngines } from "./console-clusters.ts";
+import { complaintsOf, launchBrowser, noBrowser } from "./support.ts";
 
 const field = (number: number, value: string) =>
   `${String.fromCharCode((number << 3) | 2, value.length)}${value}`;

@@ -1,13 +1,13 @@
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import type { ClusterMember, Program } from "../support/cluster-member.js";
-import { DEADLINE_MS } from "../support/deadline.js";
-import { findEtcd } from "../support/processes.js";
-import { kv, put } from "../support/rpc.js";
-import { testUnless } from "../support/skip.js";
-import { Relay } from "./relay.js";
-import { launchBrowser, noBrowser, serveConsole } from "./support.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
+import { findEtcd } from "../support/processes.ts";
+import { kv, put } from "../support/rpc.ts";
+import { testUnless } from "../support/skip.ts";
+import { Relay } from "./relay.ts";
+import { launchBrowser, noBrowser, serveConsole } from "./support.ts";
 
 /** Live resumes after a restart, and stops when the cluster has another history. */
 

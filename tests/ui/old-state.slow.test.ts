@@ -1,9 +1,9 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
-import { kvorumOn, TestCluster } from "../support/cluster.js";
-import { testUnless } from "../support/skip.js";
-import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.js";
-import { launchBrowser, noBrowser } from "./support.js";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { testUnless } from "../support/skip.ts";
+import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.ts";
+import { launchBrowser, noBrowser } from "./support.ts";
 
 /**
  * The cluster changes or stops behind an open console, which must not show old state as current.

@@ -2,8 +2,8 @@ import { buildName, thisBuild } from "@kvorum/base/node";
 import type { MemberReport, MemberStatus, MembersResponse } from "@kvorum/ui/host-api";
 import type { Browser, Page, Request } from "playwright-core";
 import { afterAll, beforeAll, describe, expect } from "vitest";
-import { findEtcd } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
+import { findEtcd } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
 import {
   base64,
   type ConsoleCluster,
@@ -11,8 +11,8 @@ import {
   startEngines,
   startRealEtcd,
   textAt,
-} from "./console-clusters.js";
-import { complaintsOf, launchBrowser, noBrowser } from "./support.js";
+} from "./console-clusters.ts";
+import { complaintsOf, launchBrowser, noBrowser } from "./support.ts";
 
 /** Each screen of the console as somebody uses it, for Kvorum and for a real etcd. */
 

@@ -1,9 +1,9 @@
 import type { Browser, Page, Route } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
-import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
-import { base64, callOf } from "./console-clusters.js";
-import { launchBrowser, noBrowser, serveConsole } from "./support.js";
+import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
+import { base64, callOf } from "./console-clusters.ts";
+import { launchBrowser, noBrowser, serveConsole } from "./support.ts";
 
 /** Two users of one tab: root, and ann, who may read only /app/. Root's data all say "secret". */
 

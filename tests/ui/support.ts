@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { findOnPath } from "../support/processes.js";
-import { type ServedConsole, startServedConsole } from "../support/served-console.js";
+import { findOnPath } from "../support/processes.ts";
+import { type ServedConsole, startServedConsole } from "../support/served-console.ts";
 
 const NAMES = ["chromium", "chromium-browser", "google-chrome", "google-chrome-stable"];
 

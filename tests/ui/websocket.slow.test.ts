@@ -1,9 +1,9 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished } from "vitest";
-import { startKvorum } from "../support/processes.js";
-import { testUnless } from "../support/skip.js";
-import { launchBrowser, noBrowser } from "./support.js";
+import { startKvorum } from "../support/processes.ts";
+import { testUnless } from "../support/skip.ts";
+import { launchBrowser, noBrowser } from "./support.ts";
 
 /** Runs in the page. */
 function watchAt(host: string): Promise<string> {

@@ -1,10 +1,10 @@
 import { BackendError, loadZstd } from "@kvorum/backends";
-import type { LoadOptions } from "../load/load-options.js";
-import { createSource } from "../load/session.js";
-import { formatBytes } from "../report/format.js";
-import { snapshotDataset } from "../snapshot/snapshot-dataset.js";
-import { profileSnapshot, type Write } from "../snapshot/snapshot-profile.js";
-import type { Dataset } from "../workloads/kv/dataset.js";
+import type { LoadOptions } from "../load/load-options.ts";
+import { createSource } from "../load/session.ts";
+import { formatBytes } from "../report/format.ts";
+import { snapshotDataset } from "../snapshot/snapshot-dataset.ts";
+import { profileSnapshot, type Write } from "../snapshot/snapshot-profile.ts";
+import type { Dataset } from "../workloads/kv/dataset.ts";
 
 type Shape = Pick<LoadOptions, "keyCount" | "keyBytes" | "valueBytes">;
 

@@ -1,17 +1,17 @@
 import { dirname } from "node:path";
-import { BenchError } from "../bench-error.js";
-import { type Row, rowAlone, rowAt, type Setting } from "../compare/settings.js";
-import { COLD_GETS } from "../engines/cold-gets.js";
-import { runEngineProcess } from "../engines/run-engines.js";
-import type { ReplayPlan } from "../replay/replay-plan.js";
-import { findWorkloads } from "../workloads/catalogue.js";
-import { FILL } from "../workloads/kv/kv-workloads.js";
+import { BenchError } from "../bench-error.ts";
+import { type Row, rowAlone, rowAt, type Setting } from "../compare/settings.ts";
+import { COLD_GETS } from "../engines/cold-gets.ts";
+import { runEngineProcess } from "../engines/run-engines.ts";
+import type { ReplayPlan } from "../replay/replay-plan.ts";
+import { findWorkloads } from "../workloads/catalogue.ts";
+import { FILL } from "../workloads/kv/kv-workloads.ts";
 import {
   COMPACTION,
   overwrite,
   PUT_DURING_COMPACTION,
-} from "../workloads/maintenance/compaction.js";
-import { ownServer, type Workload } from "../workloads/workload.js";
+} from "../workloads/maintenance/compaction.ts";
+import { ownServer, type Workload } from "../workloads/workload.ts";
 
 export interface Script {
   /** False where the store is restored from a snapshot. */

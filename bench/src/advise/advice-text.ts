@@ -1,11 +1,11 @@
-import { isEtcd, type ReportedTarget } from "../compare/run-record.js";
-import { replayNotes } from "../replay/replay-notes.js";
-import { roundsRun } from "../report/conditions.js";
-import type { FigureLine } from "../report/figure-cells.js";
-import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, shortName } from "../report/format.js";
-import type { Paragraph } from "../report/paragraphs.js";
-import type { Verdict } from "../statistics/paired-ratio.js";
-import { type Advice, hasFaults } from "./advice.js";
+import { isEtcd, type ReportedTarget } from "../compare/run-record.ts";
+import { replayNotes } from "../replay/replay-notes.ts";
+import { roundsRun } from "../report/conditions.ts";
+import type { FigureLine } from "../report/figure-cells.ts";
+import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, shortName } from "../report/format.ts";
+import type { Paragraph } from "../report/paragraphs.ts";
+import type { Verdict } from "../statistics/paired-ratio.ts";
+import { type Advice, hasFaults } from "./advice.ts";
 
 /** The advice in words, for every form of the report. */
 export function adviceText(advice: Advice): Paragraph[] {

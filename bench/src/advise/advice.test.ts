@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import type { Comparison, RunRecord } from "../compare/run-record.js";
-import { resultOf } from "../load/load-result.js";
-import { Tally } from "../load/tally.js";
-import { renderHtml, renderMarkdown, renderText } from "../report/render.js";
-import { adviceOf } from "./advice.js";
-import { MEASURES, weightsOf } from "./measures.js";
+import type { Comparison, RunRecord } from "../compare/run-record.ts";
+import { resultOf } from "../load/load-result.ts";
+import { Tally } from "../load/tally.ts";
+import { renderHtml, renderMarkdown, renderText } from "../report/render.ts";
+import { adviceOf } from "./advice.ts";
+import { MEASURES, weightsOf } from "./measures.ts";
 
 /** An engine's figures as multiples of a common base; `all` makes every one of them that much better. */
 type Profile = Partial<

@@ -1,11 +1,11 @@
-import { type Comparison, isEtcd, type ReportedTarget } from "../compare/run-record.js";
-import { rowName } from "../compare/settings.js";
-import { type FigureLine, figureLine, hasValues } from "../report/figure-cells.js";
-import { formatNumber, formatPercent } from "../report/format.js";
-import { hitRatios, runsOf, samplesOf } from "../report/summary.js";
-import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.js";
-import { rank } from "../statistics/ranking.js";
-import { gainText } from "./gain-text.js";
+import { type Comparison, isEtcd, type ReportedTarget } from "../compare/run-record.ts";
+import { rowName } from "../compare/settings.ts";
+import { type FigureLine, figureLine, hasValues } from "../report/figure-cells.ts";
+import { formatNumber, formatPercent } from "../report/format.ts";
+import { hitRatios, runsOf, samplesOf } from "../report/summary.ts";
+import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.ts";
+import { rank } from "../statistics/ranking.ts";
+import { gainText } from "./gain-text.ts";
 import {
   MEASURES,
   type Measure,
@@ -13,7 +13,7 @@ import {
   type Preference,
   REPLAY_MEASURES,
   weightsOf,
-} from "./measures.js";
+} from "./measures.ts";
 
 /** Which engine to take for one size of cluster; it follows from a report alone. */
 export interface Advice {

@@ -1,8 +1,8 @@
-import type { Comparison } from "../compare/run-record.js";
-import { roundsRun } from "../report/conditions.js";
-import { type Figure, figureLine } from "../report/figure-cells.js";
-import { formatList, formatNumber, shortName } from "../report/format.js";
-import type { Verdict } from "../statistics/paired-ratio.js";
+import type { Comparison } from "../compare/run-record.ts";
+import { roundsRun } from "../report/conditions.ts";
+import { type Figure, figureLine } from "../report/figure-cells.ts";
+import { formatList, formatNumber, shortName } from "../report/format.ts";
+import type { Verdict } from "../statistics/paired-ratio.ts";
 
 /** With fewer, the intervals are so wide that "nothing" would be said of a large gain. */
 const ROUNDS_MIN = 3;

@@ -1,5 +1,5 @@
-import type { Figure } from "../report/figure-cells.js";
-import * as q from "../report/quantities.js";
+import type { Figure } from "../report/figure-cells.ts";
+import * as q from "../report/quantities.ts";
 
 /** What `--prefer` takes. */
 export const PREFERENCES = ["latency", "throughput", "disk", "memory"] as const;

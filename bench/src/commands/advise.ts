@@ -4,16 +4,16 @@ import {
   compresses,
   generatedData,
   snapshotData,
-} from "../advise/advice-data.js";
-import { adviceSetting, type Script } from "../advise/advice-script.js";
-import { PREFERENCES } from "../advise/measures.js";
-import { BenchError } from "../bench-error.js";
-import type { Target } from "../compare/servers/target.js";
-import { parseMembers } from "../compare/settings.js";
-import { COLD_STORE_BYTES } from "../engines/cold-gets.js";
-import { readChangeLog } from "../replay/change-log.js";
-import { shortName } from "../report/format.js";
-import type { CommandLine } from "./command-line/command-line.js";
+} from "../advise/advice-data.ts";
+import { adviceSetting, type Script } from "../advise/advice-script.ts";
+import { PREFERENCES } from "../advise/measures.ts";
+import { BenchError } from "../bench-error.ts";
+import type { Target } from "../compare/servers/target.ts";
+import { parseMembers } from "../compare/settings.ts";
+import { COLD_STORE_BYTES } from "../engines/cold-gets.ts";
+import { readChangeLog } from "../replay/change-log.ts";
+import { shortName } from "../report/format.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
 import {
   loadOptions,
   numbered,
@@ -21,13 +21,13 @@ import {
   roundsOf,
   scratchOf,
   targetsOf,
-} from "./command-line/flag-values.js";
-import type { Flags } from "./command-line/flags.js";
-import { warn } from "./command-line/warn.js";
-import { measureAndReport } from "./measuring/measure.js";
-import { checkDisk, memberBytesOf } from "./planning/disk-space.js";
-import { interleaved } from "./planning/interleaving.js";
-import { limitArgs, replayPlanner, restorable } from "./planning/own-data.js";
+} from "./command-line/flag-values.ts";
+import type { Flags } from "./command-line/flags.ts";
+import { warn } from "./command-line/warn.ts";
+import { measureAndReport } from "./measuring/measure.ts";
+import { checkDisk, memberBytesOf } from "./planning/disk-space.ts";
+import { interleaved } from "./planning/interleaving.ts";
+import { limitArgs, replayPlanner, restorable } from "./planning/own-data.ts";
 
 const OVERWRITES = { quick: 25_000, full: 100_000 };
 /** Large values get fewer overwrites, so that these stay below this many bytes for each of the above. */

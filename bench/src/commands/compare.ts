@@ -1,25 +1,25 @@
-import { snapshotData } from "../advise/advice-data.js";
-import { BenchError } from "../bench-error.js";
-import { runEndpoints } from "../compare/run-endpoints.js";
-import { mayHoldKeys } from "../compare/servers/endpoint.js";
-import { fillRow, parseMembers, type Setting, settingsOf } from "../compare/settings.js";
+import { snapshotData } from "../advise/advice-data.ts";
+import { BenchError } from "../bench-error.ts";
+import { runEndpoints } from "../compare/run-endpoints.ts";
+import { mayHoldKeys } from "../compare/servers/endpoint.ts";
+import { fillRow, parseMembers, type Setting, settingsOf } from "../compare/settings.ts";
 import {
   CLUSTER_WORKLOADS,
   findWorkloads,
   QUICK_WORKLOADS,
   USUAL_WORKLOADS,
-} from "../workloads/catalogue.js";
-import type { Workload } from "../workloads/workload.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { roundTripOf, scratchOf, targetsOf } from "./command-line/flag-values.js";
-import type { Flags } from "./command-line/flags.js";
-import { warn } from "./command-line/warn.js";
-import { measureAndReport, QUOTA_ARGS } from "./measuring/measure.js";
-import { checkDisk, memberBytesOf } from "./planning/disk-space.js";
-import { interleaved } from "./planning/interleaving.js";
-import { limitArgs, restorable } from "./planning/own-data.js";
-import { endpointsOf } from "./planning/running-servers.js";
-import { type SweepPoint, settingAt, sweepOf } from "./planning/sweep.js";
+} from "../workloads/catalogue.ts";
+import type { Workload } from "../workloads/workload.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { roundTripOf, scratchOf, targetsOf } from "./command-line/flag-values.ts";
+import type { Flags } from "./command-line/flags.ts";
+import { warn } from "./command-line/warn.ts";
+import { measureAndReport, QUOTA_ARGS } from "./measuring/measure.ts";
+import { checkDisk, memberBytesOf } from "./planning/disk-space.ts";
+import { interleaved } from "./planning/interleaving.ts";
+import { limitArgs, restorable } from "./planning/own-data.ts";
+import { endpointsOf } from "./planning/running-servers.ts";
+import { type SweepPoint, settingAt, sweepOf } from "./planning/sweep.ts";
 
 /** Compares servers as the flags say; returns the exit code. @throws BenchError */
 export async function compare(line: CommandLine): Promise<number> {

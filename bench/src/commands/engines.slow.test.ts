@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { readReport } from "../report/read-report.js";
-import { renderMarkdown, renderText } from "../report/render.js";
+import { readReport } from "../report/read-report.ts";
+import { renderMarkdown, renderText } from "../report/render.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 

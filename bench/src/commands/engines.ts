@@ -1,10 +1,10 @@
-import { BenchError } from "../bench-error.js";
-import { coldRecords } from "../engines/cold-gets.js";
-import { runEngines } from "../engines/run-engines.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.js";
-import { measureAndReport } from "./measuring/measure.js";
-import { checkDisk } from "./planning/disk-space.js";
+import { BenchError } from "../bench-error.ts";
+import { coldRecords } from "../engines/cold-gets.ts";
+import { runEngines } from "../engines/run-engines.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.ts";
+import { measureAndReport } from "./measuring/measure.ts";
+import { checkDisk } from "./planning/disk-space.ts";
 
 /** Large values get fewer keys by default, so that a round takes about as long. */
 const STORE_BYTES = 32e6;

@@ -2,8 +2,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { ComparisonOptions } from "../compare/comparison-session.js";
-import { runCommand } from "./run-command.js";
+import type { ComparisonOptions } from "../compare/comparison-session.ts";
+import { runCommand } from "./run-command.ts";
 
 /**
  * What each command plans to measure, and the JSON that it writes. `--update` rewrites the
@@ -13,16 +13,16 @@ import { runCommand } from "./run-command.js";
 const { plans } = vi.hoisted(() => ({ plans: [] as ComparisonOptions[] }));
 
 // Every run is interrupted before its first step, so no process is started.
-vi.mock("./measuring/interruption.js", () => ({
+vi.mock("./measuring/interruption.ts", () => ({
   catchInterruption: () => ({ isInterrupted: () => true, release: () => undefined }),
 }));
-vi.mock("../kubernetes/build-client.js", () => ({ buildClient: async () => "client" }));
-vi.mock("./planning/disk-space.js", () => ({
+vi.mock("../kubernetes/build-client.ts", () => ({ buildClient: async () => "client" }));
+vi.mock("./planning/disk-space.ts", () => ({
   checkDisk: async () => undefined,
   memberBytesOf: () => 0,
 }));
 vi.mock("node:os", async (original) => ({ ...(await original()), totalmem: () => 2 ** 40 }));
-vi.mock("../compare/describe.js", async (original) => ({
+vi.mock("../compare/describe.ts", async (original) => ({
   ...(await original()),
   describeMachine: () => ({}),
   describeTargets: async ({ options }: { options: ComparisonOptions }) => {

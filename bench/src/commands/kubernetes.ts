@@ -1,17 +1,17 @@
-import { BenchError } from "../bench-error.js";
-import { runEndpoints } from "../compare/run-endpoints.js";
-import { parseMembers } from "../compare/settings.js";
-import { buildClient } from "../kubernetes/build-client.js";
-import { clientRows } from "../kubernetes/client-rows.js";
-import { findClientPhases } from "../kubernetes/phases.js";
-import { checkProfile, findProfile, type Profile } from "../kubernetes/profile.js";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { formatNumber } from "../report/format.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { numberOf, roundsOf, roundTripOf, targetsOf } from "./command-line/flag-values.js";
-import type { Flags } from "./command-line/flags.js";
-import { measureAndReport, QUOTA_ARGS } from "./measuring/measure.js";
-import { endpointsOf } from "./planning/running-servers.js";
+import { BenchError } from "../bench-error.ts";
+import { runEndpoints } from "../compare/run-endpoints.ts";
+import { parseMembers } from "../compare/settings.ts";
+import { buildClient } from "../kubernetes/build-client.ts";
+import { clientRows } from "../kubernetes/client-rows.ts";
+import { findClientPhases } from "../kubernetes/phases.ts";
+import { checkProfile, findProfile, type Profile } from "../kubernetes/profile.ts";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { formatNumber } from "../report/format.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { numberOf, roundsOf, roundTripOf, targetsOf } from "./command-line/flag-values.ts";
+import type { Flags } from "./command-line/flags.ts";
+import { measureAndReport, QUOTA_ARGS } from "./measuring/measure.ts";
+import { endpointsOf } from "./planning/running-servers.ts";
 
 /** The load of Kubernetes through etcd's own Go client; returns the exit code. @throws BenchError */
 export async function kubernetes(line: CommandLine): Promise<number> {

@@ -1,15 +1,15 @@
 import { writeFileSync } from "node:fs";
-import { BenchError } from "../bench-error.js";
-import { runStore, storeSetting } from "../compare/run-store.js";
-import { settingsOf } from "../compare/settings.js";
-import { findPhases } from "../large/phases.js";
-import { Population } from "../objects/population.js";
-import { StoredObjects } from "../objects/stored-objects.js";
-import { formatNumber } from "../report/format.js";
-import { findWorkloads } from "../workloads/catalogue.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { bytesOf, loadOptions, numberOf, targetsOf } from "./command-line/flag-values.js";
-import { measureAndReport, type Plan, QUOTA_ARGS, QUOTA_BYTES } from "./measuring/measure.js";
+import { BenchError } from "../bench-error.ts";
+import { runStore, storeSetting } from "../compare/run-store.ts";
+import { settingsOf } from "../compare/settings.ts";
+import { findPhases } from "../large/phases.ts";
+import { Population } from "../objects/population.ts";
+import { StoredObjects } from "../objects/stored-objects.ts";
+import { formatNumber } from "../report/format.ts";
+import { findWorkloads } from "../workloads/catalogue.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { bytesOf, loadOptions, numberOf, targetsOf } from "./command-line/flag-values.ts";
+import { measureAndReport, type Plan, QUOTA_ARGS, QUOTA_BYTES } from "./measuring/measure.ts";
 
 /** In this order: the store is as the filling left it until puts begin. */
 const WORKLOADS = ["start", "restart", "snapshot-save", "put-compacting", "put-defragmenting"];

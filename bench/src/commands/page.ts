@@ -1,12 +1,12 @@
-import { BenchError } from "../bench-error.js";
-import { failsGate } from "../report/baseline.js";
-import { faultsOf } from "../report/conditions.js";
-import { joinReports } from "../report/join-reports.js";
-import { readReports } from "../report/read-report.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { writableFile } from "./command-line/output-paths.js";
-import { baselineFor } from "./measuring/baseline.js";
-import { publish } from "./measuring/publish.js";
+import { BenchError } from "../bench-error.ts";
+import { failsGate } from "../report/baseline.ts";
+import { faultsOf } from "../report/conditions.ts";
+import { joinReports } from "../report/join-reports.ts";
+import { readReports } from "../report/read-report.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { writableFile } from "./command-line/output-paths.ts";
+import { baselineFor } from "./measuring/baseline.ts";
+import { publish } from "./measuring/publish.ts";
 
 /** Prints and draws a report again, or several of one measurement as one; returns the exit code. @throws BenchError "USAGE" */
 export async function page({ flags }: CommandLine): Promise<number> {

@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { BenchError } from "../bench-error.js";
-import { renderChart } from "../report/chart.js";
-import { joinReports } from "../report/join-reports.js";
-import { readReports } from "../report/read-report.js";
-import { renderMarkdown } from "../report/render.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { readFileOf } from "./command-line/flag-values.js";
+import { BenchError } from "../bench-error.ts";
+import { renderChart } from "../report/chart.ts";
+import { joinReports } from "../report/join-reports.ts";
+import { readReports } from "../report/read-report.ts";
+import { renderMarkdown } from "../report/render.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { readFileOf } from "./command-line/flag-values.ts";
 
 const PAGE = fileURLToPath(new URL("../../../docs/bench.md", import.meta.url));
 const BEGIN = "<!-- bench:begin -->";

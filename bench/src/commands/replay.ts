@@ -1,14 +1,14 @@
-import { BenchError } from "../bench-error.js";
-import { parseMembers, rowAlone } from "../compare/settings.js";
-import { readChangeLog } from "../replay/change-log.js";
-import { withRecording } from "../replay/recording.js";
-import { formatBytes } from "../report/format.js";
-import type { CommandLine } from "./command-line/command-line.js";
-import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.js";
-import { measureAndReport } from "./measuring/measure.js";
-import { checkDisk, memberBytesOf } from "./planning/disk-space.js";
-import { interleaved } from "./planning/interleaving.js";
-import { limitArgs, replayPlanner, restorable } from "./planning/own-data.js";
+import { BenchError } from "../bench-error.ts";
+import { parseMembers, rowAlone } from "../compare/settings.ts";
+import { readChangeLog } from "../replay/change-log.ts";
+import { withRecording } from "../replay/recording.ts";
+import { formatBytes } from "../report/format.ts";
+import type { CommandLine } from "./command-line/command-line.ts";
+import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.ts";
+import { measureAndReport } from "./measuring/measure.ts";
+import { checkDisk, memberBytesOf } from "./planning/disk-space.ts";
+import { interleaved } from "./planning/interleaving.ts";
+import { limitArgs, replayPlanner, restorable } from "./planning/own-data.ts";
 
 /**
  * Replays a snapshot's change log on etcd and each engine; returns the exit code.

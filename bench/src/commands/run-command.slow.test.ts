@@ -2,12 +2,12 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { BenchError } from "../bench-error.js";
-import { makeIdentity } from "../compare/servers/identity.js";
-import { parseCommandLine } from "./command-line/command-line.js";
-import { VERBS } from "./command-line/flags.js";
-import { tlsOptions } from "./planning/running-servers.js";
-import { runCommand } from "./run-command.js";
+import { BenchError } from "../bench-error.ts";
+import { makeIdentity } from "../compare/servers/identity.ts";
+import { parseCommandLine } from "./command-line/command-line.ts";
+import { VERBS } from "./command-line/flags.ts";
+import { tlsOptions } from "./planning/running-servers.ts";
+import { runCommand } from "./run-command.ts";
 
 /** Runs a command line; `refusal` is the message of a usage error. */
 async function run(line: string, how: (args: string[]) => unknown = runCommand) {

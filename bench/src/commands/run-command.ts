@@ -1,14 +1,14 @@
-import { advise } from "./advise.js";
-import { type CommandLine, parseCommandLine } from "./command-line/command-line.js";
-import type { Verb } from "./command-line/flags.js";
-import { checkPaths } from "./command-line/output-paths.js";
-import { compare } from "./compare.js";
-import { engines } from "./engines.js";
-import { kubernetes } from "./kubernetes.js";
-import { large } from "./large.js";
-import { page } from "./page.js";
-import { readme } from "./readme.js";
-import { replay } from "./replay.js";
+import { advise } from "./advise.ts";
+import { type CommandLine, parseCommandLine } from "./command-line/command-line.ts";
+import type { Verb } from "./command-line/flags.ts";
+import { checkPaths } from "./command-line/output-paths.ts";
+import { compare } from "./compare.ts";
+import { engines } from "./engines.ts";
+import { kubernetes } from "./kubernetes.ts";
+import { large } from "./large.ts";
+import { page } from "./page.ts";
+import { readme } from "./readme.ts";
+import { replay } from "./replay.ts";
 
 const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> = {
   compare,

@@ -1,9 +1,9 @@
-import type { LoadOptions } from "../load/load-options.js";
-import type { Dataset } from "../workloads/kv/dataset.js";
-import type { Comparison, FailedRun, RunRecord } from "./run-record.js";
-import type { Identity } from "./servers/identity.js";
-import type { Target } from "./servers/target.js";
-import type { Setting } from "./settings.js";
+import type { LoadOptions } from "../load/load-options.ts";
+import type { Dataset } from "../workloads/kv/dataset.ts";
+import type { Comparison, FailedRun, RunRecord } from "./run-record.ts";
+import type { Identity } from "./servers/identity.ts";
+import type { Target } from "./servers/target.ts";
+import type { Setting } from "./settings.ts";
 
 /** What a comparison is told to measure. */
 export interface ComparisonOptions {

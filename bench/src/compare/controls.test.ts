@@ -1,10 +1,10 @@
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { findWorkloads } from "../workloads/catalogue.js";
-import { runComparison } from "./run-comparison.js";
-import { kvorumTarget } from "./servers/target.js";
-import { settingsOf } from "./settings.js";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { findWorkloads } from "../workloads/catalogue.ts";
+import { runComparison } from "./run-comparison.ts";
+import { kvorumTarget } from "./servers/target.ts";
+import { settingsOf } from "./settings.ts";
 
 /** Negative controls. Their bounds follow from the engines' delays, so no slow machine breaks them. */
 

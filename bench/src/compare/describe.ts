@@ -1,7 +1,7 @@
 import { cpus, release, totalmem } from "node:os";
-import type { ComparisonOptions, Session } from "./comparison-session.js";
-import type { Comparison, ReportedTarget } from "./run-record.js";
-import { versionOf } from "./servers/target.js";
+import type { ComparisonOptions, Session } from "./comparison-session.ts";
+import type { Comparison, ReportedTarget } from "./run-record.ts";
+import { versionOf } from "./servers/target.ts";
 
 /** The machine as a reader must know it. */
 export function describeMachine(): Record<string, string> {

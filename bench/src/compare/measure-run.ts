@@ -1,23 +1,23 @@
-import { BenchError } from "../bench-error.js";
-import type { LoadOptions } from "../load/load-options.js";
-import type { LoadResult } from "../load/load-result.js";
-import type { YieldTurn } from "../load/sliced-load.js";
-import { runMetered } from "../workloads/generators/run-metered.js";
-import type { Dataset } from "../workloads/kv/dataset.js";
-import type { Workload } from "../workloads/workload.js";
-import type { RunRecord } from "./run-record.js";
-import { findLeader, type Host, type Leadership, statusOf } from "./servers/host.js";
-import { controlOf } from "./servers/server-control.js";
-import type { ServerProcess } from "./servers/server-process.js";
+import { BenchError } from "../bench-error.ts";
+import type { LoadOptions } from "../load/load-options.ts";
+import type { LoadResult } from "../load/load-result.ts";
+import type { YieldTurn } from "../load/sliced-load.ts";
+import { runMetered } from "../workloads/generators/run-metered.ts";
+import type { Dataset } from "../workloads/kv/dataset.ts";
+import type { Workload } from "../workloads/workload.ts";
+import type { RunRecord } from "./run-record.ts";
+import { findLeader, type Host, type Leadership, statusOf } from "./servers/host.ts";
+import { controlOf } from "./servers/server-control.ts";
+import type { ServerProcess } from "./servers/server-process.ts";
 import {
   anonymousBytes,
   directoryBytes,
   processUsage,
   sumUsage,
   usedBetween,
-} from "./usage/process-usage.js";
-import { TurnMeter } from "./usage/turn-meter.js";
-import { UsageWatch } from "./usage/usage-watch.js";
+} from "./usage/process-usage.ts";
+import { TurnMeter } from "./usage/turn-meter.ts";
+import { UsageWatch } from "./usage/usage-watch.ts";
 
 /** Which member of a cluster the load goes to; "all" is a client that goes round them. */
 export type Side = "leader" | "follower" | "all";

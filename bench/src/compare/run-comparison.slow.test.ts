@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { findWorkloads } from "../workloads/catalogue.js";
-import type { ComparisonOptions } from "./comparison-session.js";
-import { runComparison } from "./run-comparison.js";
-import { kvorumTarget } from "./servers/target.js";
-import { settingsOf } from "./settings.js";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { findWorkloads } from "../workloads/catalogue.ts";
+import type { ComparisonOptions } from "./comparison-session.ts";
+import { runComparison } from "./run-comparison.ts";
+import { kvorumTarget } from "./servers/target.ts";
+import { settingsOf } from "./settings.ts";
 
 const load = { ...DEFAULT_LOAD, connections: 3, streams: 5, keyCount: 300 };
 

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { findWorkloads } from "../workloads/catalogue.js";
-import { runEndpoints } from "./run-endpoints.js";
-import { endpointUsage, findEndpoint } from "./servers/endpoint.js";
-import { startHost, stopHost } from "./servers/host.js";
-import { kvorumTarget } from "./servers/target.js";
-import { settingsOf } from "./settings.js";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { findWorkloads } from "../workloads/catalogue.ts";
+import { runEndpoints } from "./run-endpoints.ts";
+import { endpointUsage, findEndpoint } from "./servers/endpoint.ts";
+import { startHost, stopHost } from "./servers/host.ts";
+import { kvorumTarget } from "./servers/target.ts";
+import { settingsOf } from "./settings.ts";
 
 it("compares running servers, which tell themselves what they use", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-endpoints-"));

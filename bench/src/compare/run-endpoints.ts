@@ -1,12 +1,12 @@
-import type { LoadOptions } from "../load/load-options.js";
-import { runMetered } from "../workloads/generators/run-metered.js";
-import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { fail, inSession, keepRun, orderOf } from "./run-comparison.js";
-import type { Comparison, RunRecord } from "./run-record.js";
-import { accessTo, type Endpoint, endpointUsage } from "./servers/endpoint.js";
-import type { Row } from "./settings.js";
-import { sumUsage } from "./usage/process-usage.js";
-import { UsageWatch } from "./usage/usage-watch.js";
+import type { LoadOptions } from "../load/load-options.ts";
+import { runMetered } from "../workloads/generators/run-metered.ts";
+import type { ComparisonOptions, Session } from "./comparison-session.ts";
+import { fail, inSession, keepRun, orderOf } from "./run-comparison.ts";
+import type { Comparison, RunRecord } from "./run-record.ts";
+import { accessTo, type Endpoint, endpointUsage } from "./servers/endpoint.ts";
+import type { Row } from "./settings.ts";
+import { sumUsage } from "./usage/process-usage.ts";
+import { UsageWatch } from "./usage/usage-watch.ts";
 
 export interface RunningServers {
   readonly endpoints: readonly Endpoint[];

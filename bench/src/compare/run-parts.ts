@@ -1,5 +1,5 @@
-import type { ReportedWorkload, RunRecord } from "./run-record.js";
-import type { Row } from "./settings.js";
+import type { ReportedWorkload, RunRecord } from "./run-record.ts";
+import type { Row } from "./settings.ts";
 
 /** A row as the report has it, and its parts behind it. */
 export function reportedRows({ name, title, family, point, workload }: Row): ReportedWorkload[] {

@@ -1,6 +1,6 @@
-import type { LoadResult } from "../load/load-result.js";
-import type { Ratio } from "../statistics/paired-ratio.js";
-import type { UsagePoint } from "./usage/usage-watch.js";
+import type { LoadResult } from "../load/load-result.ts";
+import type { Ratio } from "../statistics/paired-ratio.ts";
+import type { UsagePoint } from "./usage/usage-watch.ts";
 
 /** One run of one workload on one target, with what it cost the server. */
 export interface RunRecord {

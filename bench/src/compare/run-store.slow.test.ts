@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { lateWatch } from "../large/late-watch.js";
-import { findPhases } from "../large/phases.js";
-import { watchedChanges } from "../large/watched.js";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { Population } from "../objects/population.js";
-import { StoredObjects } from "../objects/stored-objects.js";
-import { renderText } from "../report/render.js";
-import { runStore, storeSetting } from "./run-store.js";
-import { kvorumTarget } from "./servers/target.js";
+import { lateWatch } from "../large/late-watch.ts";
+import { findPhases } from "../large/phases.ts";
+import { watchedChanges } from "../large/watched.ts";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { Population } from "../objects/population.ts";
+import { StoredObjects } from "../objects/stored-objects.ts";
+import { renderText } from "../report/render.ts";
+import { runStore, storeSetting } from "./run-store.ts";
+import { kvorumTarget } from "./servers/target.ts";
 
 // Starts three servers, of which one is killed.
 it("fills a store with a cluster's objects, reads, restarts and changes it", async () => {

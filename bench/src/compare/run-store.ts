@@ -1,11 +1,11 @@
 import { join } from "node:path";
-import type { Phase, PhaseContext } from "../large/phase.js";
-import type { WorkloadContext } from "../workloads/workload.js";
-import type { ComparisonOptions, Session } from "./comparison-session.js";
-import { inSession, runRow, withHosts } from "./run-comparison.js";
-import type { Comparison } from "./run-record.js";
-import type { Target } from "./servers/target.js";
-import { type Row, rowAlone, type Setting } from "./settings.js";
+import type { Phase, PhaseContext } from "../large/phase.ts";
+import type { WorkloadContext } from "../workloads/workload.ts";
+import type { ComparisonOptions, Session } from "./comparison-session.ts";
+import { inSession, runRow, withHosts } from "./run-comparison.ts";
+import type { Comparison } from "./run-record.ts";
+import type { Target } from "./servers/target.ts";
+import { type Row, rowAlone, type Setting } from "./settings.ts";
 
 export interface StoreOptions {
   readonly phases: readonly Phase[];

@@ -1,9 +1,9 @@
-import { BenchError } from "../bench-error.js";
-import type { LoadOptions } from "../load/load-options.js";
-import { FILL } from "../workloads/kv/kv-workloads.js";
-import type { Workload } from "../workloads/workload.js";
-import type { Side } from "./measure-run.js";
-import type { ReportedWorkload } from "./run-record.js";
+import { BenchError } from "../bench-error.ts";
+import type { LoadOptions } from "../load/load-options.ts";
+import { FILL } from "../workloads/kv/kv-workloads.ts";
+import type { Workload } from "../workloads/workload.ts";
+import type { Side } from "./measure-run.ts";
+import type { ReportedWorkload } from "./run-record.ts";
 
 /** A workload in one setting: a row of the report. */
 export interface Row extends ReportedWorkload {

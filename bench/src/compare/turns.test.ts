@@ -5,9 +5,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Host } from "./servers/host.js";
-import { signalGroup, spawnGroup, suspendGroup } from "./servers/process-group.js";
-import { inTurns } from "./turns.js";
+import type { Host } from "./servers/host.ts";
+import { signalGroup, spawnGroup, suspendGroup } from "./servers/process-group.ts";
+import { inTurns } from "./turns.ts";
 
 /** A host whose process does background work all the time: it appends to a file. */
 function busyHost(): Host & { workDone(): number } {

@@ -1,6 +1,6 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { YieldTurn } from "../load/sliced-load.js";
-import type { Host } from "./servers/host.js";
+import type { YieldTurn } from "../load/sliced-load.ts";
+import type { Host } from "./servers/host.ts";
 
 /**
  * Runs `work` for every host, one at a time and round-robin. A host runs only during its own turns,

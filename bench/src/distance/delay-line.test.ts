@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { DelayLine, IN_FLIGHT_BYTES_MAX } from "./delay-line.js";
+import { DelayLine, IN_FLIGHT_BYTES_MAX } from "./delay-line.ts";
 
 test("writes travel at the same time, and neither they nor the end overtake another", async () => {
   const clock = new SimulatedClock();

@@ -4,8 +4,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { pipeline } from "node:stream";
 import { parentPort, workerData } from "node:worker_threads";
 import { nodeClock } from "@kvorum/base/node";
-import { DelayLine } from "./delay-line.js";
-import type { ProxyPlan } from "./start-proxies.js";
+import { DelayLine } from "./delay-line.ts";
+import type { ProxyPlan } from "./start-proxies.ts";
 
 const { routes, roundTripMs } = workerData as ProxyPlan;
 const host = "127.0.0.1";

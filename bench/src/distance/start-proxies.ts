@@ -1,6 +1,6 @@
 import { messageOf } from "@kvorum/base";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 export interface ProxyPlan {
   /** Ports of loopback: where each member listens, and what the others dial. */

@@ -1,9 +1,9 @@
 import { type Engine, type FastBackend, type Op, packedOf, type ScanBatch } from "@kvorum/backends";
 import { bigintToBytes, createPrng, equalBytes, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { directoryBytes, processUsage, usedBetween } from "../compare/usage/process-usage.js";
-import { ValuePool } from "../load/value-pool.js";
+import { BenchError } from "../bench-error.ts";
+import { directoryBytes, processUsage, usedBetween } from "../compare/usage/process-usage.ts";
+import { ValuePool } from "../load/value-pool.ts";
 
 export interface CheckedStoreOptions {
   readonly engine: Engine;

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createMemoryEngine, type Engine, loadEngine, MemoryDisk } from "@kvorum/backends";
 import { expect, it, onTestFinished } from "vitest";
-import { measureEngine } from "./measure-engine.js";
-import type { StepResult } from "./step.js";
+import { measureEngine } from "./measure-engine.ts";
+import type { StepResult } from "./step.ts";
 
 /** Source: statfs(2). */
 const TMPFS_MAGIC = 0x01021994;

@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { formatBytes } from "../report/format.js";
-import { awaitBackgroundWork, ownActivity } from "./background-work.js";
-import { PageCache } from "./page-cache.js";
-import type { EngineStep, StepContext, StepResult } from "./step.js";
+import { BenchError } from "../bench-error.ts";
+import { formatBytes } from "../report/format.ts";
+import { awaitBackgroundWork, ownActivity } from "./background-work.ts";
+import { PageCache } from "./page-cache.ts";
+import type { EngineStep, StepContext, StepResult } from "./step.ts";
 
 /** A member prefetches the records of all gets that arrive together. */
 const GETS_AT_ONCE = 32;

@@ -1,9 +1,9 @@
 import { BackendError, loadEngine } from "@kvorum/backends";
 import { stackOf } from "@kvorum/base";
 import { withSourceLines } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { measureEngine } from "./measure-engine.js";
-import type { EngineTask, StepResult } from "./step.js";
+import { BenchError } from "../bench-error.ts";
+import { measureEngine } from "./measure-engine.ts";
+import type { EngineTask, StepResult } from "./step.ts";
 
 export interface EngineRequest extends EngineTask {
   /** The value of `--backend`. It may hold secrets, so it is no argument of the process. */

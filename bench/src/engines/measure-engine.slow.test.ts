@@ -12,9 +12,9 @@ import {
 } from "@kvorum/backends";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { measureEngine } from "./measure-engine.js";
-import type { StepResult } from "./step.js";
-import { ENGINE_STEPS } from "./steps.js";
+import { measureEngine } from "./measure-engine.ts";
+import type { StepResult } from "./step.ts";
+import { ENGINE_STEPS } from "./steps.ts";
 
 /** Replaces methods of a correct store. It is called at each opening, counting from 1. */
 type Change = (

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Engine } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { CheckedStore, COMMIT_BYTES_MAX, COMMIT_RECORDS_MAX } from "./checked-store.js";
-import type { EngineTask, StepContext, StepResult } from "./step.js";
-import { ENGINE_STEPS } from "./steps.js";
+import { CheckedStore, COMMIT_BYTES_MAX, COMMIT_RECORDS_MAX } from "./checked-store.ts";
+import type { EngineTask, StepContext, StepResult } from "./step.ts";
+import { ENGINE_STEPS } from "./steps.ts";
 
 /** Runs a step, and records its result. */
 export type RunStep = (name: string, measure: () => Promise<StepResult>) => Promise<void>;

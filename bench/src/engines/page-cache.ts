@@ -2,7 +2,7 @@ import { closeSync, fdatasyncSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { linuxFunction, type NativeFunction } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /** Source: fcntl.h of Linux; s390x has another number. */
 const POSIX_FADV_DONTNEED = process.arch === "s390x" ? 6 : 4;

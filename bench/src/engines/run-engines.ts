@@ -4,17 +4,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { nodeFileSystem } from "@kvorum/base/node";
-import type { ComparisonOptions, Session } from "../compare/comparison-session.js";
-import { inSession, orderOf } from "../compare/run-comparison.js";
-import type { Comparison, RunRecord } from "../compare/run-record.js";
-import { MEMBER_ENV, MEMBER_FLAGS, type Target } from "../compare/servers/target.js";
-import { MemoryWatch } from "../compare/usage/memory-watch.js";
-import { processUsage } from "../compare/usage/process-usage.js";
-import { TurnMeter } from "../compare/usage/turn-meter.js";
-import { timedResult } from "../load/load-result.js";
-import type { EngineMessage, EngineRequest } from "./engine-process.js";
-import type { StepResult } from "./step.js";
-import { ENGINE_STEPS } from "./steps.js";
+import type { ComparisonOptions, Session } from "../compare/comparison-session.ts";
+import { inSession, orderOf } from "../compare/run-comparison.ts";
+import type { Comparison, RunRecord } from "../compare/run-record.ts";
+import { MEMBER_ENV, MEMBER_FLAGS, type Target } from "../compare/servers/target.ts";
+import { MemoryWatch } from "../compare/usage/memory-watch.ts";
+import { processUsage } from "../compare/usage/process-usage.ts";
+import { TurnMeter } from "../compare/usage/turn-meter.ts";
+import { timedResult } from "../load/load-result.ts";
+import type { EngineMessage, EngineRequest } from "./engine-process.ts";
+import type { StepResult } from "./step.ts";
+import { ENGINE_STEPS } from "./steps.ts";
 
 const SCRIPT = fileURLToPath(new URL("../../dist/engines/engine-process.js", import.meta.url));
 

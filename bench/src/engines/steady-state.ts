@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { TimelinePoint } from "../load/tally.js";
-import { awaitBackgroundWork, ownActivity } from "./background-work.js";
-import type { EngineStep, StepContext, StepResult } from "./step.js";
+import type { TimelinePoint } from "../load/tally.ts";
+import { awaitBackgroundWork, ownActivity } from "./background-work.ts";
+import type { EngineStep, StepContext, StepResult } from "./step.ts";
 
 /** How often the store's size is overwritten. */
 const TURNOVERS = 4;

@@ -1,8 +1,8 @@
 import type { Engine } from "@kvorum/backends";
-import type { RunRecord } from "../compare/run-record.js";
-import type { LoadResult } from "../load/load-result.js";
-import type { Workload } from "../workloads/workload.js";
-import type { CheckedStore } from "./checked-store.js";
+import type { RunRecord } from "../compare/run-record.ts";
+import type { LoadResult } from "../load/load-result.ts";
+import type { Workload } from "../workloads/workload.ts";
+import type { CheckedStore } from "./checked-store.ts";
 
 /** One round of one engine. */
 export interface EngineTask {

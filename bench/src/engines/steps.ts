@@ -1,11 +1,11 @@
 import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Bench } from "tinybench";
-import { ownActivity } from "./background-work.js";
-import type { CheckedStore } from "./checked-store.js";
-import { COLD_GETS } from "./cold-gets.js";
-import { STEADY_STATE } from "./steady-state.js";
-import type { EngineStep, StepContext, StepResult } from "./step.js";
+import { ownActivity } from "./background-work.ts";
+import type { CheckedStore } from "./checked-store.ts";
+import { COLD_GETS } from "./cold-gets.ts";
+import { STEADY_STATE } from "./steady-state.ts";
+import type { EngineStep, StepContext, StepResult } from "./step.ts";
 
 /** A row that repeats an operation is short, since processes differ more than repetitions do. */
 const REPEAT = { time: 100, warmupTime: 30, iterations: 1, warmupIterations: 1, throws: true };

@@ -5,7 +5,7 @@ import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /** Where the program's sources are. */
 export const SOURCES = dirname(

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { BenchError } from "../bench-error.js";
-import type { User } from "../load/load-options.js";
-import type { TlsOptions } from "../wire/transport.js";
-import type { Profile } from "./profile.js";
+import { BenchError } from "../bench-error.ts";
+import type { User } from "../load/load-options.ts";
+import type { TlsOptions } from "../wire/transport.ts";
+import type { Profile } from "./profile.ts";
 
 /** The Go program's response to a phase; see report.go. */
 export interface ClientReport {

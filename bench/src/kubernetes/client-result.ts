@@ -1,7 +1,7 @@
-import { type LoadResult, resultOf, sumOfErrors } from "../load/load-result.js";
-import { SLICE_MS } from "../load/session.js";
-import { Tally } from "../load/tally.js";
-import type { ClientReport } from "./client-process.js";
+import { type LoadResult, resultOf, sumOfErrors } from "../load/load-result.ts";
+import { SLICE_MS } from "../load/session.ts";
+import { Tally } from "../load/tally.ts";
+import type { ClientReport } from "./client-process.ts";
 
 /** These are timed like calls, but ask nothing of the server. */
 const NO_CALLS: readonly string[] = ["event", "client delay"];

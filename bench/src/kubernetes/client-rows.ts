@@ -1,8 +1,8 @@
-import { BenchError } from "../bench-error.js";
-import { type Row, rowAlone } from "../compare/settings.js";
-import type { LoadOptions } from "../load/load-options.js";
-import { type ClientOptions, ClientProcess } from "./client-process.js";
-import type { ClientPhase } from "./phases.js";
+import { BenchError } from "../bench-error.ts";
+import { type Row, rowAlone } from "../compare/settings.ts";
+import type { LoadOptions } from "../load/load-options.ts";
+import { type ClientOptions, ClientProcess } from "./client-process.ts";
+import type { ClientPhase } from "./phases.ts";
 
 /** Rows whose load the Go program makes: for every server a process of it, from phase to phase. */
 export interface ClientRows {

@@ -5,15 +5,15 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { nodeClock } from "@kvorum/base/node";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Host, startHost, stopHost } from "../compare/servers/host.js";
-import { kvorumTarget } from "../compare/servers/target.js";
-import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
-import { ClientConnection } from "../wire/connection.js";
-import { RpcClient } from "../workloads/rpc-client.js";
-import { buildClient, SOURCES } from "./build-client.js";
-import { type ClientRows, clientRows } from "./client-rows.js";
-import { clientPhases } from "./phases.js";
-import { PROFILES } from "./profile.js";
+import { type Host, startHost, stopHost } from "../compare/servers/host.ts";
+import { kvorumTarget } from "../compare/servers/target.ts";
+import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.ts";
+import { ClientConnection } from "../wire/connection.ts";
+import { RpcClient } from "../workloads/rpc-client.ts";
+import { buildClient, SOURCES } from "./build-client.ts";
+import { type ClientRows, clientRows } from "./client-rows.ts";
+import { clientPhases } from "./phases.ts";
+import { PROFILES } from "./profile.ts";
 
 /** The Go program against a Kvorum: that it runs, counts, and finds what is wrong. */
 

@@ -1,10 +1,10 @@
-import { BenchError } from "../bench-error.js";
-import { STEADY } from "../compare/run-record.js";
-import { formatWhole } from "../report/format.js";
-import type { Workload } from "../workloads/workload.js";
-import type { ClientProcess } from "./client-process.js";
-import { clientResult } from "./client-result.js";
-import type { Profile } from "./profile.js";
+import { BenchError } from "../bench-error.ts";
+import { STEADY } from "../compare/run-record.ts";
+import { formatWhole } from "../report/format.ts";
+import type { Workload } from "../workloads/workload.ts";
+import type { ClientProcess } from "./client-process.ts";
+import { clientResult } from "./client-result.ts";
+import type { Profile } from "./profile.ts";
 
 /** A phase of the Go program, which knows it by its name. */
 export type ClientPhase = Workload<Pick<ClientProcess, "run">>;

@@ -1,4 +1,4 @@
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /** The cluster whose API server makes the load. */
 export interface Profile {

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
-import type { LoadOptions } from "../load/load-options.js";
-import { rangeObject } from "../objects/object-reads.js";
-import type { StoredObjects } from "../objects/stored-objects.js";
-import { withClient } from "../workloads/rpc-client.js";
-import { forCalls, runObjectLoad } from "./object-load.js";
+import type { LoadOptions } from "../load/load-options.ts";
+import { rangeObject } from "../objects/object-reads.ts";
+import type { StoredObjects } from "../objects/stored-objects.ts";
+import { withClient } from "../workloads/rpc-client.ts";
+import { forCalls, runObjectLoad } from "./object-load.ts";
 
 /** The keys of all objects. */
 export const REGISTRY = { key: Buffer.from("/registry/"), rangeEnd: Buffer.from("/registry0") };

@@ -1,8 +1,8 @@
-import { type LoadResult, sumOfErrors } from "../load/load-result.js";
-import { withClient } from "../workloads/rpc-client.js";
-import { duringCall, STEADY_ALONE_SECONDS, STEADY_RATE_PER_SECOND } from "./disturbance.js";
-import { changesOf, forCalls, forSeconds, runObjectLoad } from "./object-load.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import { type LoadResult, sumOfErrors } from "../load/load-result.ts";
+import { withClient } from "../workloads/rpc-client.ts";
+import { duringCall, STEADY_ALONE_SECONDS, STEADY_RATE_PER_SECOND } from "./disturbance.ts";
+import { changesOf, forCalls, forSeconds, runObjectLoad } from "./object-load.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /** Changes before the compaction, most of which leave a revision that it removes. */
 const CHANGES = 100_000;

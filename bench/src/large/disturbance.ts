@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { LoadResult } from "../load/load-result.js";
-import { comparedWith } from "../workloads/maintenance/beside.js";
-import { type ObjectLoad, runObjectLoad } from "./object-load.js";
+import type { LoadResult } from "../load/load-result.ts";
+import { comparedWith } from "../workloads/maintenance/beside.ts";
+import { type ObjectLoad, runObjectLoad } from "./object-load.ts";
 
 /** The load beside a long call ends after so many seconds; the call itself is waited for. */
 const SECONDS_MAX = 120;

@@ -1,10 +1,10 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { LoadOptions } from "../load/load-options.js";
-import type { LoadResult } from "../load/load-result.js";
-import { createObjects } from "../objects/object-writes.js";
-import type { StoredObjects } from "../objects/stored-objects.js";
-import { runObjectLoad } from "./object-load.js";
-import type { Phase } from "./phase.js";
+import type { LoadOptions } from "../load/load-options.ts";
+import type { LoadResult } from "../load/load-result.ts";
+import { createObjects } from "../objects/object-writes.ts";
+import type { StoredObjects } from "../objects/stored-objects.ts";
+import { runObjectLoad } from "./object-load.ts";
+import type { Phase } from "./phase.ts";
 
 /**
  * Bytes of objects that one transaction creates while the store is filled: a pod, or several small

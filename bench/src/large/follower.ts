@@ -1,8 +1,8 @@
-import { type LoadResult, sumOfErrors, timedResult } from "../load/load-result.js";
-import { ownServer } from "../workloads/workload.js";
-import { checkObjects } from "./check-objects.js";
-import { changesOf, forCalls, runObjectLoad } from "./object-load.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import { type LoadResult, sumOfErrors, timedResult } from "../load/load-result.ts";
+import { ownServer } from "../workloads/workload.ts";
+import { checkObjects } from "./check-objects.ts";
+import { changesOf, forCalls, runObjectLoad } from "./object-load.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /**
  * Changes made after the fill, so that the leader no longer has the whole log: by default both etcd

@@ -1,10 +1,10 @@
 import { nodeClock } from "@kvorum/base/node";
-import { type LoadResult, sumOfErrors } from "../load/load-result.js";
-import { type RpcClient, withClient } from "../workloads/rpc-client.js";
-import { REGISTRY } from "./check-objects.js";
-import { changesOf, runObjectLoad } from "./object-load.js";
-import { ObjectWatch } from "./object-watch.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import { type LoadResult, sumOfErrors } from "../load/load-result.ts";
+import { type RpcClient, withClient } from "../workloads/rpc-client.ts";
+import { REGISTRY } from "./check-objects.ts";
+import { changesOf, runObjectLoad } from "./object-load.ts";
+import { ObjectWatch } from "./object-watch.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /** If the watch is still behind after this many times its backlog, the changes end. */
 const BACKLOGS_MAX = 3;

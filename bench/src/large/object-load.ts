@@ -1,15 +1,15 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { runClosedLoop } from "../load/closed-loop.js";
-import { connectAll } from "../load/connect-all.js";
-import type { LoadOptions } from "../load/load-options.js";
-import { type LoadResult, resultOf } from "../load/load-result.js";
-import { runOpenLoop } from "../load/open-loop.js";
-import type { Operation } from "../load/operation.js";
-import { Tally } from "../load/tally.js";
-import { createObjects, deleteObject, updateObject } from "../objects/object-writes.js";
-import type { StoredObjects } from "../objects/stored-objects.js";
-import type { PhaseContext } from "./phase.js";
+import { runClosedLoop } from "../load/closed-loop.ts";
+import { connectAll } from "../load/connect-all.ts";
+import type { LoadOptions } from "../load/load-options.ts";
+import { type LoadResult, resultOf } from "../load/load-result.ts";
+import { runOpenLoop } from "../load/open-loop.ts";
+import type { Operation } from "../load/operation.ts";
+import { Tally } from "../load/tally.ts";
+import { createObjects, deleteObject, updateObject } from "../objects/object-writes.ts";
+import type { StoredObjects } from "../objects/stored-objects.ts";
+import type { PhaseContext } from "./phase.ts";
 
 export interface ObjectLoad {
   readonly load: LoadOptions;

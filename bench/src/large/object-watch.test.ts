@@ -1,8 +1,8 @@
 import { mvccpb } from "@kvorum/api";
 import { expect, it } from "vitest";
-import { Population } from "../objects/population.js";
-import { StoredObjects } from "../objects/stored-objects.js";
-import { eventFault } from "./object-watch.js";
+import { Population } from "../objects/population.ts";
+import { StoredObjects } from "../objects/stored-objects.ts";
+import { eventFault } from "./object-watch.ts";
 
 const objects = new StoredObjects(
   new Population([

@@ -1,11 +1,11 @@
 import { nodeClock } from "@kvorum/base/node";
-import { ProtoScan } from "../load/proto-scan.js";
-import { Tally } from "../load/tally.js";
-import { type Bytes, type ReadObject, readObject } from "../objects/object-reads.js";
-import type { StoredObjects } from "../objects/stored-objects.js";
-import type { ClientConnection } from "../wire/connection.js";
-import { awaitEvents, openWatch } from "../workloads/watch/watching.js";
-import { REGISTRY } from "./check-objects.js";
+import { ProtoScan } from "../load/proto-scan.ts";
+import { Tally } from "../load/tally.ts";
+import { type Bytes, type ReadObject, readObject } from "../objects/object-reads.ts";
+import type { StoredObjects } from "../objects/stored-objects.ts";
+import type { ClientConnection } from "../wire/connection.ts";
+import { awaitEvents, openWatch } from "../workloads/watch/watching.ts";
+import { REGISTRY } from "./check-objects.ts";
 
 /** A watch of all objects, which checks each event. */
 export class ObjectWatch {

@@ -1,5 +1,5 @@
-import type { StoredObjects } from "../objects/stored-objects.js";
-import type { Workload, WorkloadContext } from "../workloads/workload.js";
+import type { StoredObjects } from "../objects/stored-objects.ts";
+import type { Workload, WorkloadContext } from "../workloads/workload.ts";
 
 /** What a phase knows of the one server that it measures. */
 export interface PhaseContext extends WorkloadContext {

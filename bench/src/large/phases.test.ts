@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { findPhases, PHASES } from "./phases.js";
+import { findPhases, PHASES } from "./phases.ts";
 
 const names = (list?: string, minutes?: number): string[] =>
   findPhases(list, minutes).map(({ name }) => name);

@@ -1,15 +1,15 @@
-import { BenchError } from "../bench-error.js";
-import { COMPACTION, STEADY_COMPACTION } from "./compaction.js";
-import { FILL } from "./fill.js";
-import { FOLLOWER } from "./follower.js";
-import { lateWatch } from "./late-watch.js";
-import type { Phase } from "./phase.js";
-import { LIST, RANGE } from "./reads.js";
-import { CRASH, RESTART } from "./restart.js";
-import { SNAPSHOT } from "./snapshot.js";
-import { timeLapseOf } from "./time-lapse.js";
-import { updatesFor } from "./updates.js";
-import { watchedChanges } from "./watched.js";
+import { BenchError } from "../bench-error.ts";
+import { COMPACTION, STEADY_COMPACTION } from "./compaction.ts";
+import { FILL } from "./fill.ts";
+import { FOLLOWER } from "./follower.ts";
+import { lateWatch } from "./late-watch.ts";
+import type { Phase } from "./phase.ts";
+import { LIST, RANGE } from "./reads.ts";
+import { CRASH, RESTART } from "./restart.ts";
+import { SNAPSHOT } from "./snapshot.ts";
+import { timeLapseOf } from "./time-lapse.ts";
+import { updatesFor } from "./updates.ts";
+import { watchedChanges } from "./watched.ts";
 
 /**
  * The phases in the order in which they run: the store stays as the fill left it until changes

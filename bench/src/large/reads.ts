@@ -1,17 +1,17 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { callOnce } from "../load/call-once.js";
-import { connectAll } from "../load/connect-all.js";
-import { type LoadResult, resultOf } from "../load/load-result.js";
-import { headerRevision, ProtoScan } from "../load/proto-scan.js";
-import { runLoad, SLICE_MS } from "../load/session.js";
-import { Tally } from "../load/tally.js";
-import { rangeObject, readObject } from "../objects/object-reads.js";
-import type { StoredObjects } from "../objects/stored-objects.js";
-import type { ClientConnection } from "../wire/connection.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import { BenchError } from "../bench-error.ts";
+import { callOnce } from "../load/call-once.ts";
+import { connectAll } from "../load/connect-all.ts";
+import { type LoadResult, resultOf } from "../load/load-result.ts";
+import { headerRevision, ProtoScan } from "../load/proto-scan.ts";
+import { runLoad, SLICE_MS } from "../load/session.ts";
+import { Tally } from "../load/tally.ts";
+import { rangeObject, readObject } from "../objects/object-reads.ts";
+import type { StoredObjects } from "../objects/stored-objects.ts";
+import type { ClientConnection } from "../wire/connection.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /** The default page size of the API server's clients, and of the API server towards its store. */
 const PAGE = 500;

@@ -1,9 +1,9 @@
 import { nodeClock } from "@kvorum/base/node";
-import { type LoadResult, sumOfErrors, timedResult } from "../load/load-result.js";
-import { ownServer } from "../workloads/workload.js";
-import { checkObjects } from "./check-objects.js";
-import { changesOf, forCalls, runObjectLoad } from "./object-load.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import { type LoadResult, sumOfErrors, timedResult } from "../load/load-result.ts";
+import { ownServer } from "../workloads/workload.ts";
+import { checkObjects } from "./check-objects.ts";
+import { changesOf, forCalls, runObjectLoad } from "./object-load.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /** Stops the server as an operator does, and starts it again. */
 export const RESTART: Phase = {

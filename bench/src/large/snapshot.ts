@@ -1,9 +1,9 @@
-import type { LoadResult } from "../load/load-result.js";
-import { runTeam } from "../workloads/generators/generator-team.js";
-import { SNAPSHOT_SAVE } from "../workloads/maintenance/maintenance.js";
-import { duringCall, STEADY_ALONE_SECONDS, STEADY_RATE_PER_SECOND } from "./disturbance.js";
-import { changesOf, forSeconds, runObjectLoad } from "./object-load.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import type { LoadResult } from "../load/load-result.ts";
+import { runTeam } from "../workloads/generators/generator-team.ts";
+import { SNAPSHOT_SAVE } from "../workloads/maintenance/maintenance.ts";
+import { duringCall, STEADY_ALONE_SECONDS, STEADY_RATE_PER_SECOND } from "./disturbance.ts";
+import { changesOf, forSeconds, runObjectLoad } from "./object-load.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /** Saves a snapshot while the cluster lives at a steady rate; the latencies are of its changes. */
 export const SNAPSHOT: Phase = {

@@ -1,12 +1,12 @@
 import { nodeClock } from "@kvorum/base/node";
-import { runClosedLoop } from "../load/closed-loop.js";
-import { connectAll } from "../load/connect-all.js";
-import { type LoadResult, resultOf } from "../load/load-result.js";
-import { Tally } from "../load/tally.js";
-import { RpcClient } from "../workloads/rpc-client.js";
-import { changesOf, SLICE_MS } from "./object-load.js";
-import type { Phase, PhaseContext } from "./phase.js";
-import { MINUTE_CHANGES } from "./updates.js";
+import { runClosedLoop } from "../load/closed-loop.ts";
+import { connectAll } from "../load/connect-all.ts";
+import { type LoadResult, resultOf } from "../load/load-result.ts";
+import { Tally } from "../load/tally.ts";
+import { RpcClient } from "../workloads/rpc-client.ts";
+import { changesOf, SLICE_MS } from "./object-load.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
+import { MINUTE_CHANGES } from "./updates.ts";
 
 /** Part of the last minute's idle time: an engine may release space before it is measured. */
 const LAST_REST_MS = 30_000;

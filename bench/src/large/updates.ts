@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { LoadResult } from "../load/load-result.js";
-import { type RpcClient, withClient } from "../workloads/rpc-client.js";
-import { changesOf, runObjectLoad } from "./object-load.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import type { LoadResult } from "../load/load-result.ts";
+import { type RpcClient, withClient } from "../workloads/rpc-client.ts";
+import { changesOf, runObjectLoad } from "./object-load.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /** Changes a second: a cluster of some thousand nodes. */
 const RATE_PER_SECOND = 500;

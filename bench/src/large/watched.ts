@@ -1,10 +1,10 @@
 import { nodeClock } from "@kvorum/base/node";
-import { p99Of } from "../load/latency-histogram.js";
-import { type LoadResult, sumOfErrors } from "../load/load-result.js";
-import { type RpcClient, withClient } from "../workloads/rpc-client.js";
-import { changesOf, forCalls, runObjectLoad } from "./object-load.js";
-import { ObjectWatch } from "./object-watch.js";
-import type { Phase, PhaseContext } from "./phase.js";
+import { p99Of } from "../load/latency-histogram.ts";
+import { type LoadResult, sumOfErrors } from "../load/load-result.ts";
+import { type RpcClient, withClient } from "../workloads/rpc-client.ts";
+import { changesOf, forCalls, runObjectLoad } from "./object-load.ts";
+import { ObjectWatch } from "./object-watch.ts";
+import type { Phase, PhaseContext } from "./phase.ts";
 
 /**
  * Changes as an API server meets them: it watches all with `prev_kv`, so that each one makes the server

@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import type { LoadOptions } from "./load-options.js";
-import { readMetrics } from "./server-metrics.js";
+import { BenchError } from "../bench-error.ts";
+import type { LoadOptions } from "./load-options.ts";
+import { readMetrics } from "./server-metrics.ts";
 
 const COMMITTED = "kvorum_engine_committed_revision";
 const CURRENT = "etcd_debugging_mvcc_current_revision";

@@ -1,7 +1,7 @@
-import { BenchError } from "../bench-error.js";
-import type { Call } from "../wire/call.js";
-import { GrpcStatus } from "../wire/call.js";
-import type { ClientConnection } from "../wire/connection.js";
+import { BenchError } from "../bench-error.ts";
+import type { Call } from "../wire/call.ts";
+import { GrpcStatus } from "../wire/call.ts";
+import type { ClientConnection } from "../wire/connection.ts";
 
 /** One unary call outside the measured path. @throws BenchError "CHECK" on any status but OK */
 export function callOnce(

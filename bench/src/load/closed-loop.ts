@@ -1,8 +1,8 @@
-import type { CallConnection } from "../wire/call.js";
-import type { ClientConnection } from "../wire/connection.js";
-import type { Operation } from "./operation.js";
-import type { Tally } from "./tally.js";
-import { UnaryCall } from "./unary-call.js";
+import type { CallConnection } from "../wire/call.ts";
+import type { ClientConnection } from "../wire/connection.ts";
+import type { Operation } from "./operation.ts";
+import type { Tally } from "./tally.ts";
+import { UnaryCall } from "./unary-call.ts";
 
 export interface ClosedLoopOptions {
   readonly connections: readonly ClientConnection[];

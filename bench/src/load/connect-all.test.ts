@@ -1,6 +1,6 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import { connectAll } from "./connect-all.js";
+import { connectAll } from "./connect-all.ts";
 
 /** An empty SETTINGS frame: all that a client waits for. */
 const SETTINGS = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);

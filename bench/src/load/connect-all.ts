@@ -1,6 +1,6 @@
 import { nodeClock } from "@kvorum/base/node";
-import { ClientConnection } from "../wire/connection.js";
-import type { LoadOptions } from "./load-options.js";
+import { ClientConnection } from "../wire/connection.ts";
+import type { LoadOptions } from "./load-options.ts";
 
 /**
  * The most connections being opened at once. A server allows a few seconds for each handshake, and

@@ -1,6 +1,6 @@
-import { BenchError } from "../bench-error.js";
-import type { TlsOptions } from "../wire/transport.js";
-import { KEY_BYTES_MIN } from "./key-space.js";
+import { BenchError } from "../bench-error.ts";
+import type { TlsOptions } from "../wire/transport.ts";
+import { KEY_BYTES_MIN } from "./key-space.ts";
 
 /** What a load does to a server: its width, its length and its data. */
 export interface LoadOptions {

@@ -1,5 +1,5 @@
-import type { CurvePoint, LatencySummary } from "./latency-histogram.js";
-import { Tally, type TimelinePoint } from "./tally.js";
+import type { CurvePoint, LatencySummary } from "./latency-histogram.ts";
+import { Tally, type TimelinePoint } from "./tally.ts";
 
 /** What one run of one workload against one server measured. */
 export interface LoadResult {

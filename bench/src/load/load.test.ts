@@ -1,17 +1,17 @@
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import type { Call } from "../wire/call.js";
-import type { ClientConnection } from "../wire/connection.js";
-import { KeySpace } from "./key-space.js";
-import { LatencyHistogram } from "./latency-histogram.js";
-import { sumOfErrors } from "./load-result.js";
-import { runOpenLoop } from "./open-loop.js";
-import type { Operation } from "./operation.js";
-import { Pace } from "./pace.js";
-import { headerRevision, ProtoScan } from "./proto-scan.js";
-import { RevisionSet } from "./revision-set.js";
-import { Tally } from "./tally.js";
-import { ValuePool } from "./value-pool.js";
+import type { Call } from "../wire/call.ts";
+import type { ClientConnection } from "../wire/connection.ts";
+import { KeySpace } from "./key-space.ts";
+import { LatencyHistogram } from "./latency-histogram.ts";
+import { sumOfErrors } from "./load-result.ts";
+import { runOpenLoop } from "./open-loop.ts";
+import type { Operation } from "./operation.ts";
+import { Pace } from "./pace.ts";
+import { headerRevision, ProtoScan } from "./proto-scan.ts";
+import { RevisionSet } from "./revision-set.ts";
+import { Tally } from "./tally.ts";
+import { ValuePool } from "./value-pool.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 

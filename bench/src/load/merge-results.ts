@@ -1,6 +1,6 @@
-import { LatencyHistogram } from "./latency-histogram.js";
-import type { LoadResult } from "./load-result.js";
-import type { TimelinePoint } from "./tally.js";
+import { LatencyHistogram } from "./latency-histogram.ts";
+import type { LoadResult } from "./load-result.ts";
+import type { TimelinePoint } from "./tally.ts";
 
 /** What several processes measured at one time, as one result; at least one. */
 export function mergeResults(results: readonly LoadResult[]): LoadResult {

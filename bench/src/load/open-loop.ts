@@ -1,10 +1,10 @@
 import type { Clock } from "@kvorum/base";
-import type { CallConnection } from "../wire/call.js";
-import type { ClientConnection } from "../wire/connection.js";
-import type { Operation } from "./operation.js";
-import { Pace } from "./pace.js";
-import type { Tally } from "./tally.js";
-import { UnaryCall } from "./unary-call.js";
+import type { CallConnection } from "../wire/call.ts";
+import type { ClientConnection } from "../wire/connection.ts";
+import type { Operation } from "./operation.ts";
+import { Pace } from "./pace.ts";
+import type { Tally } from "./tally.ts";
+import { UnaryCall } from "./unary-call.ts";
 
 /** Width of a group of calls: what Node's timers can keep. */
 const QUANTUM_MS = 1;

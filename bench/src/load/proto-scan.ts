@@ -1,4 +1,4 @@
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /**
  * Reads protobuf where it lies, field by field, without an object a message: the checks of a

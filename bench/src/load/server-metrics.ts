@@ -1,7 +1,7 @@
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { checkServerName, nodeClock } from "@kvorum/base/node";
-import { contextOf, type TlsOptions } from "../wire/transport.js";
+import { contextOf, type TlsOptions } from "../wire/transport.ts";
 
 /** Looks up a metric without labels; undefined if the server has none of that name. */
 export type Metrics = (name: string) => number | undefined;

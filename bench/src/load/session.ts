@@ -1,15 +1,15 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { type ClosedLoopOptions, runClosedLoop } from "./closed-loop.js";
-import { connectAll } from "./connect-all.js";
-import { KeySpace } from "./key-space.js";
-import type { LoadOptions } from "./load-options.js";
-import { type LoadResult, resultOf } from "./load-result.js";
-import { runOpenLoop } from "./open-loop.js";
-import type { Operation } from "./operation.js";
-import { runSliced, type YieldTurn } from "./sliced-load.js";
-import { SLICE_MS, Tally } from "./tally.js";
-import { ValuePool } from "./value-pool.js";
+import { type ClosedLoopOptions, runClosedLoop } from "./closed-loop.ts";
+import { connectAll } from "./connect-all.ts";
+import { KeySpace } from "./key-space.ts";
+import type { LoadOptions } from "./load-options.ts";
+import { type LoadResult, resultOf } from "./load-result.ts";
+import { runOpenLoop } from "./open-loop.ts";
+import type { Operation } from "./operation.ts";
+import { runSliced, type YieldTurn } from "./sliced-load.ts";
+import { SLICE_MS, Tally } from "./tally.ts";
+import { ValuePool } from "./value-pool.ts";
 
 export { SLICE_MS };
 

@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { startServer } from "../compare/servers/server-process.js";
-import { kvorumTarget } from "../compare/servers/target.js";
-import { generatedDataset } from "../workloads/kv/dataset.js";
-import { DEFAULT_LOAD } from "./load-options.js";
-import { runSliced } from "./sliced-load.js";
-import { SLICE_MS } from "./tally.js";
+import { startServer } from "../compare/servers/server-process.ts";
+import { kvorumTarget } from "../compare/servers/target.ts";
+import { generatedDataset } from "../workloads/kv/dataset.ts";
+import { DEFAULT_LOAD } from "./load-options.ts";
+import { runSliced } from "./sliced-load.ts";
+import { SLICE_MS } from "./tally.ts";
 
 it("cuts its pauses out of the measured time and the timeline", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "kvorum-slices-"));

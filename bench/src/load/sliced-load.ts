@@ -1,10 +1,10 @@
 import { nodeClock } from "@kvorum/base/node";
-import { runClosedLoop } from "./closed-loop.js";
-import { connectAll } from "./connect-all.js";
-import type { LoadOptions } from "./load-options.js";
-import { type LoadResult, resultOf } from "./load-result.js";
-import type { Operation } from "./operation.js";
-import { SLICE_MS, Tally } from "./tally.js";
+import { runClosedLoop } from "./closed-loop.ts";
+import { connectAll } from "./connect-all.ts";
+import type { LoadOptions } from "./load-options.ts";
+import { type LoadResult, resultOf } from "./load-result.ts";
+import type { Operation } from "./operation.ts";
+import { SLICE_MS, Tally } from "./tally.ts";
 
 /**
  * Lets the other servers of a comparison run. No call may be in flight.

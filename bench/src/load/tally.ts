@@ -1,5 +1,5 @@
-import { LatencyHistogram } from "./latency-histogram.js";
-import { RevisionSet } from "./revision-set.js";
+import { LatencyHistogram } from "./latency-histogram.ts";
+import { RevisionSet } from "./revision-set.ts";
 
 /** One slice of a run's timeline. */
 export interface TimelinePoint {

@@ -1,4 +1,4 @@
-import { headerRevision, ProtoScan } from "./proto-scan.js";
+import { headerRevision, ProtoScan } from "./proto-scan.ts";
 
 const scan = new ProtoScan();
 

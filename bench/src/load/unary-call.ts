@@ -1,5 +1,5 @@
-import { type Call, type CallConnection, GrpcStatus } from "../wire/call.js";
-import type { CallState, Operation } from "./operation.js";
+import { type Call, type CallConnection, GrpcStatus } from "../wire/call.ts";
+import type { CallState, Operation } from "./operation.ts";
 
 /** Told about every call that ended; `fault` is undefined when all of it was right. */
 export type OnDone = (

@@ -1,7 +1,7 @@
-import type { CallState, Operation } from "../load/operation.js";
-import { headerRevision, ProtoScan } from "../load/proto-scan.js";
-import { fieldBytes, putFieldHead } from "../load/wire-write.js";
-import type { StoredObjects } from "./stored-objects.js";
+import type { CallState, Operation } from "../load/operation.ts";
+import { headerRevision, ProtoScan } from "../load/proto-scan.ts";
+import { fieldBytes, putFieldHead } from "../load/wire-write.ts";
+import type { StoredObjects } from "./stored-objects.ts";
 
 const scan = new ProtoScan();
 

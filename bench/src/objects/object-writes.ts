@@ -1,9 +1,9 @@
 import { varintSize, writeVarint } from "@kvorum/base";
-import type { CallState, Operation } from "../load/operation.js";
-import { headerRevision } from "../load/proto-scan.js";
-import { txnFault } from "../load/txn-response.js";
-import { fieldBytes, putFieldHead } from "../load/wire-write.js";
-import type { StoredObjects } from "./stored-objects.js";
+import type { CallState, Operation } from "../load/operation.ts";
+import { headerRevision } from "../load/proto-scan.ts";
+import { txnFault } from "../load/txn-response.ts";
+import { fieldBytes, putFieldHead } from "../load/wire-write.ts";
+import type { StoredObjects } from "./stored-objects.ts";
 
 /** Puts or deletes some objects, if none of them has changed since it was known. */
 interface Change {

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { Population } from "./population.js";
-import { StoredObjects } from "./stored-objects.js";
+import { Population } from "./population.ts";
+import { StoredObjects } from "./stored-objects.ts";
 
 const population = await Population.load();
 

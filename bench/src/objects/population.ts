@@ -1,7 +1,7 @@
 import type { Prng } from "@kvorum/base";
-import { withRecording } from "../replay/recording.js";
-import { withSnapshot } from "../snapshot/snapshot-file.js";
-import { visitRecords } from "../snapshot/snapshot-profile.js";
+import { withRecording } from "../replay/recording.ts";
+import { withSnapshot } from "../snapshot/snapshot-file.ts";
+import { visitRecords } from "../snapshot/snapshot-profile.ts";
 
 /** A key of the recording, with all the values that it has had. */
 interface Original {

@@ -1,5 +1,5 @@
 import type { Prng } from "@kvorum/base";
-import type { Population } from "./population.js";
+import type { Population } from "./population.ts";
 
 /** Objects that there is room for at first. */
 const FIRST_CAPACITY = 2 ** 16;

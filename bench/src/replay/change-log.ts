@@ -1,8 +1,8 @@
 import type { BoltFile } from "@kvorum/backends/boltfile";
 import { bytesToLatin1 } from "@kvorum/base";
 import { revisionKeyMain } from "@kvorum/mvcc";
-import { checkHash, withSnapshot } from "../snapshot/snapshot-file.js";
-import { visitRecords } from "../snapshot/snapshot-profile.js";
+import { checkHash, withSnapshot } from "../snapshot/snapshot-file.ts";
+import { visitRecords } from "../snapshot/snapshot-profile.ts";
 
 /** A key as one revision left it. */
 export interface KeyState {

@@ -1,7 +1,7 @@
-import { BenchError } from "../bench-error.js";
-import { type RpcClient, withClient } from "../workloads/rpc-client.js";
-import type { WorkloadContext } from "../workloads/workload.js";
-import type { ChangeLog } from "./change-log.js";
+import { BenchError } from "../bench-error.ts";
+import { type RpcClient, withClient } from "../workloads/rpc-client.ts";
+import type { WorkloadContext } from "../workloads/workload.ts";
+import type { ChangeLog } from "./change-log.ts";
 
 const INTERVAL_WRITES_MIN = 5_000;
 

@@ -1,6 +1,6 @@
 import { mvccpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
-import { type Change, type ChangeLog, type KeyState, PASS_SUFFIX } from "./change-log.js";
+import { type Change, type ChangeLog, type KeyState, PASS_SUFFIX } from "./change-log.ts";
 
 /** A state that a key has had, or will have once its write is acknowledged. */
 export interface State extends KeyState {

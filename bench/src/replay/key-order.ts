@@ -1,5 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
-import { Pace } from "../load/pace.js";
+import { Pace } from "../load/pace.ts";
 
 /** Work that must wait for the earlier work on each of its keys. */
 export interface Task {

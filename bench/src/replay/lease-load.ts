@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
-import { BenchError } from "../bench-error.js";
-import type { Call } from "../wire/call.js";
-import type { ClientConnection } from "../wire/connection.js";
-import type { RpcClient } from "../workloads/rpc-client.js";
-import type { LeaseCalls } from "./traffic.js";
+import { BenchError } from "../bench-error.ts";
+import type { Call } from "../wire/call.ts";
+import type { ClientConnection } from "../wire/connection.ts";
+import type { RpcClient } from "../workloads/rpc-client.ts";
+import type { LeaseCalls } from "./traffic.ts";
 
 /** No lease of a replay expires. */
 export const LEASE_TTL_SECONDS = 30 * 24 * 3600;

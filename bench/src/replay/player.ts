@@ -1,21 +1,21 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { connectAll } from "../load/connect-all.js";
-import { p99Of } from "../load/latency-histogram.js";
-import { type LoadResult, resultOf } from "../load/load-result.js";
-import { readMetrics } from "../load/server-metrics.js";
-import { SLICE_MS, Tally } from "../load/tally.js";
-import { RpcClient } from "../workloads/rpc-client.js";
-import { awaitEvents, openWatch } from "../workloads/watch/watching.js";
-import type { WorkloadContext } from "../workloads/workload.js";
-import { bytesOf, type ChangeLog } from "./change-log.js";
-import { Compactor, compactionInterval } from "./compactor.js";
-import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.js";
-import { runInKeyOrder, type Task } from "./key-order.js";
-import { LEASE_TTL_SECONDS, LeaseLoad } from "./lease-load.js";
-import type { Traffic } from "./traffic.js";
-import type { Range, WatchPlan } from "./watch-plan.js";
+import { BenchError } from "../bench-error.ts";
+import { connectAll } from "../load/connect-all.ts";
+import { p99Of } from "../load/latency-histogram.ts";
+import { type LoadResult, resultOf } from "../load/load-result.ts";
+import { readMetrics } from "../load/server-metrics.ts";
+import { SLICE_MS, Tally } from "../load/tally.ts";
+import { RpcClient } from "../workloads/rpc-client.ts";
+import { awaitEvents, openWatch } from "../workloads/watch/watching.ts";
+import type { WorkloadContext } from "../workloads/workload.ts";
+import { bytesOf, type ChangeLog } from "./change-log.ts";
+import { Compactor, compactionInterval } from "./compactor.ts";
+import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.ts";
+import { runInKeyOrder, type Task } from "./key-order.ts";
+import { LEASE_TTL_SECONDS, LeaseLoad } from "./lease-load.ts";
+import type { Traffic } from "./traffic.ts";
+import type { Range, WatchPlan } from "./watch-plan.ts";
 
 /** Rounded up, so that all members get as many. */
 const CONNECTIONS_MIN = 4;

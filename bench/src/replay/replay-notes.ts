@@ -1,5 +1,5 @@
-import type { Comparison } from "../compare/run-record.js";
-import type { Paragraph } from "../report/paragraphs.js";
+import type { Comparison } from "../compare/run-record.ts";
+import type { Paragraph } from "../report/paragraphs.ts";
 
 /** What a report's replay did, and what it can't know; empty if it had none. */
 export function replayNotes({ options, runs }: Comparison): Paragraph[] {

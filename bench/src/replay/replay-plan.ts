@@ -1,15 +1,15 @@
-import { BenchError } from "../bench-error.js";
-import { STEADY } from "../compare/run-record.js";
-import type { Row } from "../compare/settings.js";
-import { awaitCommits } from "../load/await-commits.js";
-import { formatList, formatNumber, formatWhole } from "../report/format.js";
-import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.js";
-import type { ChangeLog } from "./change-log.js";
-import { compactionInterval } from "./compactor.js";
-import { IN_FLIGHT_MAX } from "./key-order.js";
-import { Player } from "./player.js";
-import type { Traffic } from "./traffic.js";
-import { planWatches, type WatchPlan } from "./watch-plan.js";
+import { BenchError } from "../bench-error.ts";
+import { STEADY } from "../compare/run-record.ts";
+import type { Row } from "../compare/settings.ts";
+import { awaitCommits } from "../load/await-commits.ts";
+import { formatList, formatNumber, formatWhole } from "../report/format.ts";
+import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.ts";
+import type { ChangeLog } from "./change-log.ts";
+import { compactionInterval } from "./compactor.ts";
+import { IN_FLIGHT_MAX } from "./key-order.ts";
+import { Player } from "./player.ts";
+import type { Traffic } from "./traffic.ts";
+import { planWatches, type WatchPlan } from "./watch-plan.ts";
 
 export interface ReplayOptions {
   readonly changeLog: ChangeLog;

@@ -1,6 +1,6 @@
 import { decodeText } from "@kvorum/base";
-import { BenchError } from "../bench-error.js";
-import type { ChangeLog } from "./change-log.js";
+import { BenchError } from "../bench-error.ts";
+import type { ChangeLog } from "./change-log.ts";
 
 /** What clients do beside their writes, which no snapshot tells. */
 export interface Traffic {

@@ -1,6 +1,6 @@
 import { bytesToLatin1, prefixEnd } from "@kvorum/base";
-import { type ChangeLog, PASS_SUFFIX } from "./change-log.js";
-import type { Traffic } from "./traffic.js";
+import { type ChangeLog, PASS_SUFFIX } from "./change-log.ts";
+import type { Traffic } from "./traffic.ts";
 
 /** What the watchers of a replay watch. */
 export interface WatchPlan {

@@ -5,12 +5,12 @@ import {
   isFill,
   type ReportedWorkload,
   STEADY,
-} from "../compare/run-record.js";
-import { type Ratio, unpairedRatio, verdictOf } from "../statistics/paired-ratio.js";
-import { isOpenLoop } from "./conditions.js";
-import { formatFinding, shortName } from "./format.js";
-import { CPU, P99, type Quantity, RATE } from "./quantities.js";
-import { runsOf, samplesOf } from "./summary.js";
+} from "../compare/run-record.ts";
+import { type Ratio, unpairedRatio, verdictOf } from "../statistics/paired-ratio.ts";
+import { isOpenLoop } from "./conditions.ts";
+import { formatFinding, shortName } from "./format.ts";
+import { CPU, P99, type Quantity, RATE } from "./quantities.ts";
+import { runsOf, samplesOf } from "./summary.ts";
 
 /** How a report's figures have changed since an earlier one of the same load. */
 export function baselineOf(now: Comparison, before: Comparison, failBelow?: number): Baseline {

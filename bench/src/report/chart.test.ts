@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { renderChart } from "./chart.js";
-import { readReport } from "./read-report.js";
-import { renderMarkdown } from "./render.js";
+import { renderChart } from "./chart.ts";
+import { readReport } from "./read-report.ts";
+import { renderMarkdown } from "./render.ts";
 
 const RECORDED = "../../testdata/self-comparisons/compare-busy-machine.json";
 const report = readReport(fileURLToPath(new URL(RECORDED, import.meta.url)));

@@ -1,12 +1,12 @@
-import { BenchError } from "../bench-error.js";
-import type { Comparison } from "../compare/run-record.js";
-import { isOpenLoop, referenceName, roundsRun } from "./conditions.js";
-import { type FigureCell, type FigureLine, figureLine } from "./figure-cells.js";
-import { escapeHtml, formatFinding, shortName } from "./format.js";
-import { type Axis, linearAxis } from "./html/axis.js";
-import { COMPARE } from "./kinds/compare.js";
-import { REPLAY } from "./kinds/replay.js";
-import { kindOf } from "./kinds.js";
+import { BenchError } from "../bench-error.ts";
+import type { Comparison } from "../compare/run-record.ts";
+import { isOpenLoop, referenceName, roundsRun } from "./conditions.ts";
+import { type FigureCell, type FigureLine, figureLine } from "./figure-cells.ts";
+import { escapeHtml, formatFinding, shortName } from "./format.ts";
+import { type Axis, linearAxis } from "./html/axis.ts";
+import { COMPARE } from "./kinds/compare.ts";
+import { REPLAY } from "./kinds/replay.ts";
+import { kindOf } from "./kinds.ts";
 
 /** In pixels. `left` and `right` bound the axis; names stand before it, and figures behind it. */
 const LAYOUT = { width: 820, left: 220, right: 600, top: 68, row: 20, gap: 14, bottom: 30 };

@@ -1,8 +1,8 @@
 import { isEngineName } from "@kvorum/backends";
-import { isPart } from "../compare/run-parts.js";
-import { type Comparison, isEmpty, type ReportedTarget } from "../compare/run-record.js";
-import { median } from "../statistics/median.js";
-import { formatList, shortName } from "./format.js";
+import { isPart } from "../compare/run-parts.ts";
+import { type Comparison, isEmpty, type ReportedTarget } from "../compare/run-record.ts";
+import { median } from "../statistics/median.ts";
+import { formatList, shortName } from "./format.ts";
 
 /** "etcd 3.7.1"; an engine by its name alone. Undefined without a reference. */
 export function referenceName({ targets }: Pick<Comparison, "targets">): string | undefined {

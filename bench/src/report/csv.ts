@@ -1,7 +1,7 @@
-import type { Comparison } from "../compare/run-record.js";
-import type { Ratio } from "../statistics/paired-ratio.js";
-import * as q from "./quantities.js";
-import { medianOf, summariesOf } from "./summary.js";
+import type { Comparison } from "../compare/run-record.ts";
+import type { Ratio } from "../statistics/paired-ratio.ts";
+import * as q from "./quantities.ts";
+import { medianOf, summariesOf } from "./summary.ts";
 
 const MEDIANS: Readonly<Record<string, q.Quantity>> = {
   ratePerSecond: q.RATE,

@@ -1,9 +1,9 @@
-import { type Comparison, isFill } from "../compare/run-record.js";
-import type { Verdict } from "../statistics/paired-ratio.js";
-import { type FigureLine, figureLine } from "./figure-cells.js";
-import { formatFinding, formatList, NO_CLEAR_DIFFERENCE } from "./format.js";
-import { BARE_RATE } from "./quantities.js";
-import { wrap } from "./terminal.js";
+import { type Comparison, isFill } from "../compare/run-record.ts";
+import type { Verdict } from "../statistics/paired-ratio.ts";
+import { type FigureLine, figureLine } from "./figure-cells.ts";
+import { formatFinding, formatList, NO_CLEAR_DIFFERENCE } from "./format.ts";
+import { BARE_RATE } from "./quantities.ts";
+import { wrap } from "./terminal.ts";
 
 /** The workloads whose ratios the summary quotes, and what it calls them. */
 const HEADLINES = new Map([

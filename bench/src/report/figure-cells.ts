@@ -1,10 +1,10 @@
-import { type Comparison, isEtcd } from "../compare/run-record.js";
-import { median } from "../statistics/median.js";
-import { pairedRatio, type Ratio, type Verdict, verdictOf } from "../statistics/paired-ratio.js";
-import { type Ranking, rank } from "../statistics/ranking.js";
-import { formatFinding } from "./format.js";
-import type { Quantity } from "./quantities.js";
-import { runsOf, samplesOf } from "./summary.js";
+import { type Comparison, isEtcd } from "../compare/run-record.ts";
+import { median } from "../statistics/median.ts";
+import { pairedRatio, type Ratio, type Verdict, verdictOf } from "../statistics/paired-ratio.ts";
+import { type Ranking, rank } from "../statistics/ranking.ts";
+import { formatFinding } from "./format.ts";
+import type { Quantity } from "./quantities.ts";
+import { runsOf, samplesOf } from "./summary.ts";
 
 /** A quantity of the runs of one workload. Code selects it by these, never by its label. */
 export interface Figure extends Quantity {

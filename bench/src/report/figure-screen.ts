@@ -1,8 +1,8 @@
-import type { Comparison } from "../compare/run-record.js";
-import type { Ratio } from "../statistics/paired-ratio.js";
-import { type FigureLine, notMeasuredNote } from "./figure-cells.js";
-import { formatBrief, shortName, UNCLEAR_LEGEND } from "./format.js";
-import { tableLines, wrap } from "./terminal.js";
+import type { Comparison } from "../compare/run-record.ts";
+import type { Ratio } from "../statistics/paired-ratio.ts";
+import { type FigureLine, notMeasuredNote } from "./figure-cells.ts";
+import { formatBrief, shortName, UNCLEAR_LEGEND } from "./format.ts";
+import { tableLines, wrap } from "./terminal.ts";
 
 /** A row of figures, with a few words on what exactly was measured. */
 export type DetailedLine = FigureLine & { readonly detail: string };

@@ -1,4 +1,4 @@
-import { type Ratio, verdictOf } from "../statistics/paired-ratio.js";
+import { type Ratio, verdictOf } from "../statistics/paired-ratio.ts";
 
 /** Three significant digits, thousands apart; "-" when there is none. */
 export function formatNumber(value: number | undefined): string {

@@ -1,9 +1,9 @@
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { renderChart } from "./chart.js";
-import { readReport } from "./read-report.js";
-import { renderHtml, renderMarkdown, renderText } from "./render.js";
-import { REPORTS } from "./test-reports.js";
+import { renderChart } from "./chart.ts";
+import { readReport } from "./read-report.ts";
+import { renderHtml, renderMarkdown, renderText } from "./render.ts";
+import { REPORTS } from "./test-reports.ts";
 
 /** The files in testdata/golden are snapshots of these tests, which `--update` rewrites. */
 

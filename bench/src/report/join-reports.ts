@@ -1,6 +1,6 @@
-import { BenchError } from "../bench-error.js";
-import type { Comparison } from "../compare/run-record.js";
-import { kindOf } from "./kinds.js";
+import { BenchError } from "../bench-error.ts";
+import type { Comparison } from "../compare/run-record.ts";
+import { kindOf } from "./kinds.ts";
 
 /**
  * Merges reports of the same measurement, made at different times, into one with all their rounds:

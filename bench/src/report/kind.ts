@@ -1,6 +1,6 @@
-import type { Comparison } from "../compare/run-record.js";
-import type { Figure } from "./figure-cells.js";
-import type { Part } from "./html/parts.js";
+import type { Comparison } from "../compare/run-record.ts";
+import type { Figure } from "./figure-cells.ts";
+import type { Part } from "./html/parts.ts";
 
 /** How one kind of report is shown. Warnings and errors are added for every kind alike. */
 export interface Kind {

@@ -1,13 +1,13 @@
-import { BenchError } from "../bench-error.js";
-import type { Comparison } from "../compare/run-record.js";
-import type { Kind } from "./kind.js";
-import { ADVISE } from "./kinds/advise.js";
-import { CLIENT } from "./kinds/client.js";
-import { COMPARE } from "./kinds/compare.js";
-import { ENGINES } from "./kinds/engines.js";
-import { LARGE } from "./kinds/large.js";
-import { REPLAY } from "./kinds/replay.js";
-import { STORE_OF_OBJECTS } from "./kinds/store.js";
+import { BenchError } from "../bench-error.ts";
+import type { Comparison } from "../compare/run-record.ts";
+import type { Kind } from "./kind.ts";
+import { ADVISE } from "./kinds/advise.ts";
+import { CLIENT } from "./kinds/client.ts";
+import { COMPARE } from "./kinds/compare.ts";
+import { ENGINES } from "./kinds/engines.ts";
+import { LARGE } from "./kinds/large.ts";
+import { REPLAY } from "./kinds/replay.ts";
+import { STORE_OF_OBJECTS } from "./kinds/store.ts";
 
 /** Every kind of report, by the name that saved reports have. */
 const KINDS = {

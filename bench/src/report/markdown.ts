@@ -1,7 +1,7 @@
-import type { Comparison } from "../compare/run-record.js";
-import { faultsOf, roundsRun, warningsOf } from "./conditions.js";
-import { type FigureLine, notMeasuredNote, withRatio } from "./figure-cells.js";
-import { shortName } from "./format.js";
+import type { Comparison } from "../compare/run-record.ts";
+import { faultsOf, roundsRun, warningsOf } from "./conditions.ts";
+import { type FigureLine, notMeasuredNote, withRatio } from "./figure-cells.ts";
+import { shortName } from "./format.ts";
 
 /** A row a figure and a column a server, with the ratios in brackets. */
 export function markdownTable(

@@ -1,5 +1,5 @@
-import { escapeHtml } from "./format.js";
-import { wrap } from "./terminal.js";
+import { escapeHtml } from "./format.ts";
+import { wrap } from "./terminal.ts";
 
 /** A paragraph with the word that leads it. The text of "Flag:" is there to be pasted. */
 export type Paragraph = readonly [lead: string, text: string];

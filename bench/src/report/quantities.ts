@@ -1,6 +1,6 @@
-import { isEmpty, type RunRecord } from "../compare/run-record.js";
-import { type LatencySummary, SAMPLES_MIN } from "../load/latency-histogram.js";
-import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.js";
+import { isEmpty, type RunRecord } from "../compare/run-record.ts";
+import { type LatencySummary, SAMPLES_MIN } from "../load/latency-histogram.ts";
+import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.ts";
 
 /** Something that a run measured: how to read it from the run, and how to show it. */
 export interface Quantity {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { decodeText } from "@kvorum/base";
-import { BenchError } from "../bench-error.js";
-import type { Comparison } from "../compare/run-record.js";
+import { BenchError } from "../bench-error.ts";
+import type { Comparison } from "../compare/run-record.ts";
 
 /** A report that `--json` wrote. @throws BenchError "USAGE" */
 export function readReport(path: string, flag = "from"): Comparison {

@@ -1,17 +1,17 @@
-import type { Comparison } from "../compare/run-record.js";
-import type { Ratio } from "../statistics/paired-ratio.js";
-import { baselineTable } from "./baseline.js";
-import { faultsOf, provenance, warningsOf } from "./conditions.js";
-import { escapeHtml, formatBrief, formatRatio } from "./format.js";
-import { plainTable } from "./html/figure-table.js";
-import { conditions, faults, introduction } from "./html/introduction.js";
-import type { Part } from "./html/parts.js";
-import { STYLE } from "./html/style.js";
-import { anchorOf } from "./html/words.js";
-import { joinReports } from "./join-reports.js";
-import { kindOf } from "./kinds.js";
-import { faultText, markdownRows } from "./markdown.js";
-import { tableLines, wrap } from "./terminal.js";
+import type { Comparison } from "../compare/run-record.ts";
+import type { Ratio } from "../statistics/paired-ratio.ts";
+import { baselineTable } from "./baseline.ts";
+import { faultsOf, provenance, warningsOf } from "./conditions.ts";
+import { escapeHtml, formatBrief, formatRatio } from "./format.ts";
+import { plainTable } from "./html/figure-table.ts";
+import { conditions, faults, introduction } from "./html/introduction.ts";
+import type { Part } from "./html/parts.ts";
+import { STYLE } from "./html/style.ts";
+import { anchorOf } from "./html/words.ts";
+import { joinReports } from "./join-reports.ts";
+import { kindOf } from "./kinds.ts";
+import { faultText, markdownRows } from "./markdown.ts";
+import { tableLines, wrap } from "./terminal.ts";
 
 /**
  * A report for a terminal: its table, what follows from it, then everything that went wrong.

@@ -1,7 +1,7 @@
-import { type Comparison, isEmpty, type RunRecord } from "../compare/run-record.js";
-import { median, spread } from "../statistics/median.js";
-import { pairedRatio, type Ratio, type Samples } from "../statistics/paired-ratio.js";
-import { type Quantity, RATE } from "./quantities.js";
+import { type Comparison, isEmpty, type RunRecord } from "../compare/run-record.ts";
+import { median, spread } from "../statistics/median.ts";
+import { pairedRatio, type Ratio, type Samples } from "../statistics/paired-ratio.ts";
+import { type Quantity, RATE } from "./quantities.ts";
 
 /** One workload on one target over all rounds: what every form of the report shows. */
 export interface Summary {

@@ -1,5 +1,5 @@
-import type { Comparison } from "../compare/run-record.js";
-import { ratioNote } from "./conditions.js";
+import type { Comparison } from "../compare/run-record.ts";
+import { ratioNote } from "./conditions.ts";
 import {
   formatBrief,
   formatInterval,
@@ -9,12 +9,12 @@ import {
   formatRatio,
   shortName,
   UNCLEAR_LEGEND,
-} from "./format.js";
-import { words } from "./html/words.js";
-import { markdownRows } from "./markdown.js";
-import * as q from "./quantities.js";
-import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.js";
-import { tableLines } from "./terminal.js";
+} from "./format.ts";
+import { words } from "./html/words.ts";
+import { markdownRows } from "./markdown.ts";
+import * as q from "./quantities.ts";
+import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.ts";
+import { tableLines } from "./terminal.ts";
 
 /** The columns that fit a screen; HTML, Markdown and CSV have all. Errors follow the table. */
 const SCREEN_COLUMNS: readonly Column[] = [

@@ -1,5 +1,5 @@
 import { createPrng } from "@kvorum/base";
-import type { Comparison, ReportedWorkload, RunRecord } from "../compare/run-record.js";
+import type { Comparison, ReportedWorkload, RunRecord } from "../compare/run-record.ts";
 
 /**
  * Made-up reports of every kind, in the JSON format of the release that added them. Their names are spelled out, so they

@@ -3,8 +3,8 @@ import type { Bucket, ScanBatch } from "@kvorum/backends";
 import { type BoltFile, writeBoltFileTo } from "@kvorum/backends/boltfile";
 import { messageOf } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
-import { withSnapshot } from "./snapshot-file.js";
+import { BenchError } from "../bench-error.ts";
+import { withSnapshot } from "./snapshot-file.ts";
 
 /**
  * Left out are users, who would lock the bench out, alarms, which would refuse its writes, and the

@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
-import type { Operation } from "../load/operation.js";
-import { headerRevision, ProtoScan } from "../load/proto-scan.js";
-import { fieldBytes, putFieldHead } from "../load/wire-write.js";
-import { type Dataset, PAGE_KEYS } from "../workloads/kv/dataset.js";
-import { checkPut } from "../workloads/kv/put-operation.js";
-import type { SnapshotProfile, Write } from "./snapshot-profile.js";
+import type { Operation } from "../load/operation.ts";
+import { headerRevision, ProtoScan } from "../load/proto-scan.ts";
+import { fieldBytes, putFieldHead } from "../load/wire-write.ts";
+import { type Dataset, PAGE_KEYS } from "../workloads/kv/dataset.ts";
+import { checkPut } from "../workloads/kv/put-operation.ts";
+import type { SnapshotProfile, Write } from "./snapshot-profile.ts";
 
 /**
  * Requests for a store that was restored from a snapshot. Reads go to all keys alike and expect the

@@ -8,7 +8,7 @@ import {
 import { type File, messageOf } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { refuseAsSnapshot, StorageError } from "@kvorum/server/storage";
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /** A database is whole pages, and every page size is a multiple of this. */
 const SECTOR_BYTES = 512;

@@ -2,7 +2,7 @@ import { mvccpb } from "@kvorum/api";
 import type { BoltFile } from "@kvorum/backends/boltfile";
 import { bytesToLatin1 } from "@kvorum/base";
 import { revisionKeyMain, TOMBSTONE_KEY_BYTES } from "@kvorum/mvcc";
-import { checkHash, unusable, withSnapshot } from "./snapshot-file.js";
+import { checkHash, unusable, withSnapshot } from "./snapshot-file.ts";
 
 /** What a load needs to know of a snapshot. None of its keys and values may reach a report. */
 export interface SnapshotProfile {

@@ -8,12 +8,12 @@ import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { etcdserverpb, leasepb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.js";
-import { runCommand } from "../commands/run-command.js";
-import type { Comparison } from "../compare/run-record.js";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { profileSnapshot } from "./snapshot-profile.js";
-import { type Change, type Records, saveSnapshot, times } from "./test-snapshots.js";
+import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.ts";
+import { runCommand } from "../commands/run-command.ts";
+import type { Comparison } from "../compare/run-record.ts";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { profileSnapshot } from "./snapshot-profile.ts";
+import { type Change, type Records, saveSnapshot, times } from "./test-snapshots.ts";
 
 let directory: string;
 let file: string;

@@ -1,5 +1,5 @@
-import { median } from "./median.js";
-import { pairedRatio, type Samples, verdictOf } from "./paired-ratio.js";
+import { median } from "./median.ts";
+import { pairedRatio, type Samples, verdictOf } from "./paired-ratio.ts";
 
 /** Who leads in one measure. */
 export interface Ranking {

@@ -2,8 +2,8 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { readReport } from "../report/read-report.js";
-import { renderHtml, renderMarkdown, renderText } from "../report/render.js";
+import { readReport } from "../report/read-report.ts";
+import { renderHtml, renderMarkdown, renderText } from "../report/render.ts";
 
 /** Real reports of `--engines lmdb,lmdb`, without their histograms and timelines. */
 const RECORDED = fileURLToPath(new URL("../../testdata/self-comparisons", import.meta.url));

@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { spread } from "./median.js";
-import { meanRatio, pairedRatio, unpairedRatio, verdictOf } from "./paired-ratio.js";
-import { rank } from "./ranking.js";
+import { spread } from "./median.ts";
+import { meanRatio, pairedRatio, unpairedRatio, verdictOf } from "./paired-ratio.ts";
+import { rank } from "./ranking.ts";
 
 const samples = (...values: number[]) => new Map(values.entries());
 const MORE = { isLessBetter: false };

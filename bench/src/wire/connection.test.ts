@@ -1,12 +1,12 @@
 import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it } from "vitest";
-import { callOnce } from "../load/call-once.js";
-import { runClosedLoop } from "../load/closed-loop.js";
-import type { CallState } from "../load/operation.js";
-import { Tally } from "../load/tally.js";
-import type { Call } from "./call.js";
-import { ClientConnection } from "./connection.js";
+import { callOnce } from "../load/call-once.ts";
+import { runClosedLoop } from "../load/closed-loop.ts";
+import type { CallState } from "../load/operation.ts";
+import { Tally } from "../load/tally.ts";
+import type { Call } from "./call.ts";
+import { ClientConnection } from "./connection.ts";
 
 /** A server of another make: node:http2, which uses Huffman coding and its own dynamic table. */
 let server: Http2Server | undefined;

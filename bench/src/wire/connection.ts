@@ -1,6 +1,6 @@
-import { BenchError } from "../bench-error.js";
-import { type Call, type CallConnection, GrpcStatus } from "./call.js";
-import { type ConnectOptions, encodeRequest, Http2Session, withPrefix } from "./session.js";
+import { BenchError } from "../bench-error.ts";
+import { type Call, type CallConnection, GrpcStatus } from "./call.ts";
+import { type ConnectOptions, encodeRequest, Http2Session, withPrefix } from "./session.ts";
 
 /** A server that retires this many connections in a row without taking a call is given up. */
 const FRUITLESS_SESSIONS_MAX = 10;

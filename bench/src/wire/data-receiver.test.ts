@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import type { Call, CallConnection } from "./call.js";
-import { DataReceiver } from "./data-receiver.js";
-import { MESSAGE_PREFIX_BYTES, messageEnd } from "./message-assembler.js";
+import type { Call, CallConnection } from "./call.ts";
+import { DataReceiver } from "./data-receiver.ts";
+import { MESSAGE_PREFIX_BYTES, messageEnd } from "./message-assembler.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 

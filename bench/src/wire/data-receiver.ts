@@ -1,5 +1,5 @@
-import type { Call, CallConnection } from "./call.js";
-import { MESSAGE_PREFIX_BYTES, MessageAssembler, messageEnd } from "./message-assembler.js";
+import type { Call, CallConnection } from "./call.ts";
+import { MESSAGE_PREFIX_BYTES, MessageAssembler, messageEnd } from "./message-assembler.ts";
 
 /** Idle assemblers kept, with their memory, for the next messages that are cut. */
 const SPARE_MAX = 16;

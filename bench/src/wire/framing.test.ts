@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { MessageAssembler, messageEnd } from "./message-assembler.js";
-import { SendQueue } from "./send-queue.js";
+import { MessageAssembler, messageEnd } from "./message-assembler.ts";
+import { SendQueue } from "./send-queue.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 

@@ -1,4 +1,4 @@
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /** Compressed flag and length, as gRPC writes them before each message. */
 export const MESSAGE_PREFIX_BYTES = 5;

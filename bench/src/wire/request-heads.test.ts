@@ -1,6 +1,6 @@
 import { HpackDecoder } from "@kvorum/grpc/http2";
 import { describe, expect, it } from "vitest";
-import { RequestHeads } from "./request-heads.js";
+import { RequestHeads } from "./request-heads.ts";
 
 /** What a server reads. */
 function decoder(tableBytesMax: number): (block: Buffer) => string[] {

@@ -21,14 +21,14 @@ import {
   writeSettingsAck,
   writeWindowUpdate,
 } from "@kvorum/grpc/http2";
-import { BenchError } from "../bench-error.js";
-import { type Call, GrpcStatus } from "./call.js";
-import { DataReceiver } from "./data-receiver.js";
-import { MESSAGE_PREFIX_BYTES } from "./message-assembler.js";
-import { RequestHeads } from "./request-heads.js";
-import { SendQueue } from "./send-queue.js";
-import { StreamRing } from "./stream-ring.js";
-import { openTransport, type TlsOptions } from "./transport.js";
+import { BenchError } from "../bench-error.ts";
+import { type Call, GrpcStatus } from "./call.ts";
+import { DataReceiver } from "./data-receiver.ts";
+import { MESSAGE_PREFIX_BYTES } from "./message-assembler.ts";
+import { RequestHeads } from "./request-heads.ts";
+import { SendQueue } from "./send-queue.ts";
+import { StreamRing } from "./stream-ring.ts";
+import { openTransport, type TlsOptions } from "./transport.ts";
 
 export interface ConnectOptions {
   /** "host:port". */

@@ -1,4 +1,4 @@
-import type { Call } from "./call.js";
+import type { Call } from "./call.ts";
 
 /**
  * The open calls of a connection, by stream id. Ids are odd and increasing, so a lookup is one

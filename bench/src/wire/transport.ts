@@ -2,7 +2,7 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "@kvorum/base";
 import { checkServerName, explainUntrusted, systemTrustContext } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.js";
+import { BenchError } from "../bench-error.ts";
 
 /** What proves the server and, where asked for, the client; PEM. */
 export interface TlsOptions {

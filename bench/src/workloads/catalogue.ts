@@ -1,14 +1,14 @@
-import { BenchError } from "../bench-error.js";
-import { YCSB_WORKLOADS } from "../ycsb/core-workloads.js";
-import { LEASE_KEEPALIVE } from "./coordination/lease-keepalive.js";
-import { LOCK_CONTENTION } from "./coordination/lock-contention.js";
-import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv/kv-workloads.js";
-import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./maintenance/disturbed-put.js";
-import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE, START } from "./maintenance/maintenance.js";
-import { watchFanout } from "./watch/watch-fanout.js";
-import { WATCH_LATENCY } from "./watch/watch-latency.js";
-import { WATCH_SLOW } from "./watch/watch-slow.js";
-import type { Workload } from "./workload.js";
+import { BenchError } from "../bench-error.ts";
+import { YCSB_WORKLOADS } from "../ycsb/core-workloads.ts";
+import { LEASE_KEEPALIVE } from "./coordination/lease-keepalive.ts";
+import { LOCK_CONTENTION } from "./coordination/lock-contention.ts";
+import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv/kv-workloads.ts";
+import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./maintenance/disturbed-put.ts";
+import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE, START } from "./maintenance/maintenance.ts";
+import { watchFanout } from "./watch/watch-fanout.ts";
+import { WATCH_LATENCY } from "./watch/watch-latency.ts";
+import { WATCH_SLOW } from "./watch/watch-slow.ts";
+import type { Workload } from "./workload.ts";
 
 /** The workloads of a full comparison, in the order of a report. */
 export const USUAL_WORKLOADS: readonly Workload[] = [

@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
-import { BenchError } from "../bench-error.js";
-import { callOnce } from "../load/call-once.js";
-import { connectAll } from "../load/connect-all.js";
-import type { User } from "../load/load-options.js";
-import type { ClientConnection } from "../wire/connection.js";
+import { BenchError } from "../bench-error.ts";
+import { callOnce } from "../load/call-once.ts";
+import { connectAll } from "../load/connect-all.ts";
+import type { User } from "../load/load-options.ts";
+import type { ClientConnection } from "../wire/connection.ts";
 
 /**
  * Typed calls for workloads whose clients decide by what they read. They cost a few microseconds

@@ -1,8 +1,8 @@
-import { BenchError } from "../bench-error.js";
-import type { LoadOptions } from "../load/load-options.js";
-import type { LoadResult } from "../load/load-result.js";
-import type { YieldTurn } from "../load/sliced-load.js";
-import type { Dataset } from "./kv/dataset.js";
+import { BenchError } from "../bench-error.ts";
+import type { LoadOptions } from "../load/load-options.ts";
+import type { LoadResult } from "../load/load-result.ts";
+import type { YieldTurn } from "../load/sliced-load.ts";
+import type { Dataset } from "./kv/dataset.ts";
 
 /** What a workload may do to the server beyond its requests, where the run owns it. */
 export interface ServerControl {

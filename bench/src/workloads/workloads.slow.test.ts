@@ -2,16 +2,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { type Host, startHost, stopHost } from "../compare/servers/host.js";
-import { kvorumTarget } from "../compare/servers/target.js";
-import { connectAll } from "../load/connect-all.js";
-import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.js";
-import { runCount } from "../load/session.js";
-import { mixOf } from "../ycsb/core-workloads.js";
-import { findWorkloads } from "./catalogue.js";
-import { runWorkload, shareOf } from "./generators/run-metered.js";
-import { fill } from "./kv/kv-workloads.js";
-import { RpcClient } from "./rpc-client.js";
+import { type Host, startHost, stopHost } from "../compare/servers/host.ts";
+import { kvorumTarget } from "../compare/servers/target.ts";
+import { connectAll } from "../load/connect-all.ts";
+import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.ts";
+import { runCount } from "../load/session.ts";
+import { mixOf } from "../ycsb/core-workloads.ts";
+import { findWorkloads } from "./catalogue.ts";
+import { runWorkload, shareOf } from "./generators/run-metered.ts";
+import { fill } from "./kv/kv-workloads.ts";
+import { RpcClient } from "./rpc-client.ts";
 
 /** Every workload that a short run can make, against a real node: no response may be wrong. */
 let host: Host;

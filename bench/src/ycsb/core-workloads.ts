@@ -1,11 +1,11 @@
-import type { LoadOptions } from "../load/load-options.js";
-import type { CallState, Operation } from "../load/operation.js";
-import { createSource, runLoad, type Source } from "../load/session.js";
-import { CACHED_READS, UNARY } from "../workloads/kv/kv-workloads.js";
-import { putOperation, writePut } from "../workloads/kv/put-operation.js";
-import { rangeOperation } from "../workloads/kv/range-operation.js";
-import type { Workload } from "../workloads/workload.js";
-import { Latest, scrambledZipfian } from "./distributions.js";
+import type { LoadOptions } from "../load/load-options.ts";
+import type { CallState, Operation } from "../load/operation.ts";
+import { createSource, runLoad, type Source } from "../load/session.ts";
+import { CACHED_READS, UNARY } from "../workloads/kv/kv-workloads.ts";
+import { putOperation, writePut } from "../workloads/kv/put-operation.ts";
+import { rangeOperation } from "../workloads/kv/range-operation.ts";
+import type { Workload } from "../workloads/workload.ts";
+import { Latest, scrambledZipfian } from "./distributions.ts";
 
 type Kind = "read" | "update" | "insert" | "scan" | "read-modify-write";
 

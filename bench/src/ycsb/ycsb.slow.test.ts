@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { DEFAULT_LOAD } from "../load/load-options.js";
-import { findWorkloads } from "../workloads/catalogue.js";
-import { CORE_MIXES, mixOf } from "./core-workloads.js";
-import { Latest, scrambledZipfian } from "./distributions.js";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { findWorkloads } from "../workloads/catalogue.ts";
+import { CORE_MIXES, mixOf } from "./core-workloads.ts";
+import { Latest, scrambledZipfian } from "./distributions.ts";
 
 const DRAWS = 100_000;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type ApiErrorName, apiErrorName, apiErrorText } from "./errors.js";
+import { type ApiErrorName, apiErrorName, apiErrorText } from "./errors.ts";
 
 test("an error is known by its text", () => {
   const names: ApiErrorName[] = ["compacted", "futureRevision", "leaseNotFound", "notLeader"];

@@ -1,6 +1,6 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { expect, test } from "vitest";
-import { readNumber, writeNumber } from "./int64.js";
+import { readNumber, writeNumber } from "./int64.ts";
 
 const EDGES = [0, 7, 28, 31, 32, 35, 52].flatMap((bits) => [2 ** bits - 1, 2 ** bits]);
 

@@ -1,5 +1,5 @@
 export { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/base";
-export { type DefinedEngine, defineEngine } from "./define/define-engine.js";
+export { type DefinedEngine, defineEngine } from "./define/define-engine.ts";
 export type {
   CompactionRequest,
   EngineDefinition,
@@ -9,8 +9,8 @@ export type {
   StoredMoment,
   StoredRange,
   StoreOptions,
-} from "./define/definition.js";
-export { loadEngine } from "./engines/load-engine.js";
+} from "./define/definition.ts";
+export { loadEngine } from "./engines/load-engine.ts";
 export {
   type Backend,
   BackendError,
@@ -28,7 +28,7 @@ export {
   type ScanBatch,
   type ScanRange,
   type View,
-} from "./port/port.js";
-export { nativeError } from "./shared/os/native-library.js";
-export { type ReclaimOptions, reclaimFile } from "./shared/os/reclaim-file.js";
-export type { SettingsDeclaration, SettingValues } from "./shared/settings/read-settings.js";
+} from "./port/port.ts";
+export { nativeError } from "./shared/os/native-library.ts";
+export { type ReclaimOptions, reclaimFile } from "./shared/os/reclaim-file.ts";
+export type { SettingsDeclaration, SettingValues } from "./shared/settings/read-settings.ts";

@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
-import { Archive } from "./archive.js";
-import { verifyArchive } from "./read/verify.js";
-import { TargetError } from "./target/target-error.js";
-import { openReplica, startedSite } from "./testing/cluster.js";
+import { Archive } from "./archive.ts";
+import { verifyArchive } from "./read/verify.ts";
+import { TargetError } from "./target/target-error.ts";
+import { openReplica, startedSite } from "./testing/cluster.ts";
 
 async function retryingReader() {
   const { site, cluster, leader } = await startedSite();

@@ -1,10 +1,10 @@
 import { setMaxListeners } from "node:events";
 import { type Clock, equalBytes, goDuration, type LogIndex, pause } from "@kvorum/base";
-import { BackupError, objectError } from "./backup-error.js";
-import type { Segment } from "./format/entries.js";
-import { type Content, seal, unseal } from "./format/envelope.js";
-import { isManifest, isSegmentHeader, isTime, type Manifest } from "./format/headers.js";
-import type { BackupKey } from "./format/key.js";
+import { BackupError, objectError } from "./backup-error.ts";
+import type { Segment } from "./format/entries.ts";
+import { type Content, seal, unseal } from "./format/envelope.ts";
+import { isManifest, isSegmentHeader, isTime, type Manifest } from "./format/headers.ts";
+import type { BackupKey } from "./format/key.ts";
 import {
   type BaseId,
   isWindowName,
@@ -13,10 +13,10 @@ import {
   markerName,
   parseName,
   segmentName,
-} from "./format/names.js";
-import { backupLimits } from "./limits.js";
-import type { ListedObject, Target } from "./target/target.js";
-import { TargetError } from "./target/target-error.js";
+} from "./format/names.ts";
+import { backupLimits } from "./limits.ts";
+import type { ListedObject, Target } from "./target/target.ts";
+import { TargetError } from "./target/target-error.ts";
 
 export interface ArchiveOptions {
   readonly target: Target;

@@ -2,17 +2,17 @@ import { createHash } from "node:crypto";
 import { brotliCompressSync, brotliDecompressSync, constants } from "node:zlib";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
-import { asBackupError } from "./backup-error.js";
-import { type Content, seal, unseal } from "./format/envelope.js";
-import { isManifest, isSegmentHeader } from "./format/headers.js";
-import { importKey } from "./format/key.js";
-import { parseName } from "./format/names.js";
-import { listArchive } from "./read/catalog.js";
-import { timeText } from "./read/resolve-time.js";
-import { type RestorePoint, restore } from "./read/restore.js";
-import { verifyArchive } from "./read/verify.js";
-import { MemoryTarget } from "./target/memory-target.js";
-import { startedSite, TestSite, ToyStore } from "./testing/cluster.js";
+import { asBackupError } from "./backup-error.ts";
+import { type Content, seal, unseal } from "./format/envelope.ts";
+import { isManifest, isSegmentHeader } from "./format/headers.ts";
+import { importKey } from "./format/key.ts";
+import { parseName } from "./format/names.ts";
+import { listArchive } from "./read/catalog.ts";
+import { timeText } from "./read/resolve-time.ts";
+import { type RestorePoint, restore } from "./read/restore.ts";
+import { verifyArchive } from "./read/verify.ts";
+import { MemoryTarget } from "./target/memory-target.ts";
+import { startedSite, TestSite, ToyStore } from "./testing/cluster.ts";
 
 // A member's base is a record stream, which is fuzzed in the package backends.
 

@@ -2,17 +2,17 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
-import { Archive } from "./archive.js";
-import { asBackupError, BackupError } from "./backup-error.js";
-import { timelineOf } from "./format/names.js";
-import { listArchive, readCatalog } from "./read/catalog.js";
-import { findClockSteps } from "./read/clock-steps.js";
-import { type RestorePoint, restore } from "./read/restore.js";
-import { verifyArchive } from "./read/verify.js";
-import { openTarget } from "./target/open-target.js";
-import type { Target } from "./target/target.js";
-import { openReplica, type TestMember } from "./testing/cluster.js";
-import { type Episode, NOTICE_SECONDS, RETENTION_SECONDS, World } from "./testing/world.js";
+import { Archive } from "./archive.ts";
+import { asBackupError, BackupError } from "./backup-error.ts";
+import { timelineOf } from "./format/names.ts";
+import { listArchive, readCatalog } from "./read/catalog.ts";
+import { findClockSteps } from "./read/clock-steps.ts";
+import { type RestorePoint, restore } from "./read/restore.ts";
+import { verifyArchive } from "./read/verify.ts";
+import { openTarget } from "./target/open-target.ts";
+import type { Target } from "./target/target.ts";
+import { openReplica, type TestMember } from "./testing/cluster.ts";
+import { type Episode, NOTICE_SECONDS, RETENTION_SECONDS, World } from "./testing/world.ts";
 
 /**
  * The backup's three invariants, against every fault of a target or a clock that we know of:

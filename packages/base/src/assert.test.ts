@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { assert, InvariantError, rethrowInvariant, unreachable, violated } from "./assert.js";
+import { assert, InvariantError, rethrowInvariant, unreachable, violated } from "./assert.ts";
 
 test("a broken invariant is thrown on by whoever catches all that may go wrong", () => {
   const broken = [

@@ -1,6 +1,6 @@
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { messageOf } from "./message-of.js";
+import { messageOf } from "./message-of.ts";
 
 test("an error of another realm is told by its message", () => {
   expect([runInNewContext("new Error('a')"), new Error("b"), 3].map(messageOf)).toEqual([

@@ -1,10 +1,10 @@
 /** The real implementations of the ports, over Node. Nothing pure may import this entry. */
 
-export { nodeClock, TIMER_MS_MAX } from "./node/clock.js";
-export { limitDial, sharedLookup } from "./node/dial.js";
-export { nodeFileSystem } from "./node/file-system.js";
-export { freeBytesAt } from "./node/free-bytes.js";
-export { withoutPreloads } from "./node/host-flags.js";
+export { nodeClock, TIMER_MS_MAX } from "./node/clock.ts";
+export { limitDial, sharedLookup } from "./node/dial.ts";
+export { nodeFileSystem } from "./node/file-system.ts";
+export { freeBytesAt } from "./node/free-bytes.ts";
+export { withoutPreloads } from "./node/host-flags.ts";
 export {
   type FileHandle,
   fallocate,
@@ -17,16 +17,16 @@ export {
   stat,
   writeFile,
   zlibCall,
-} from "./node/io/blocking-calls.js";
-export { useIoThreads } from "./node/io/io-threads.js";
-export { makeDirectorySync } from "./node/make-directory-sync.js";
-export { withManualPaths } from "./node/manual-paths.js";
-export { memoryLimitBytes } from "./node/memory-limit.js";
-export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.js";
-export { ignoreDebugSignal, ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signals.js";
-export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.js";
-export { type Build, buildName, thisBuild } from "./node/this-build.js";
-export { BEFORE_THREAD, isOutOfThreads, onThreadMessage, startThread } from "./node/threads.js";
+} from "./node/io/blocking-calls.ts";
+export { useIoThreads } from "./node/io/io-threads.ts";
+export { makeDirectorySync } from "./node/make-directory-sync.ts";
+export { withManualPaths } from "./node/manual-paths.ts";
+export { memoryLimitBytes } from "./node/memory-limit.ts";
+export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.ts";
+export { ignoreDebugSignal, ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signals.ts";
+export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.ts";
+export { type Build, buildName, thisBuild } from "./node/this-build.ts";
+export { BEFORE_THREAD, isOutOfThreads, onThreadMessage, startThread } from "./node/threads.ts";
 export {
   allowsPurpose,
   allowsSignatures,
@@ -35,10 +35,10 @@ export {
   isSignedBy,
   type Purpose,
   parseCertificates,
-} from "./node/tls/certificate-fields.js";
-export { DirectTrust } from "./node/tls/direct-trust.js";
-export { explainUntrusted } from "./node/tls/explain-untrusted.js";
-export { checkServerName, matchesHost, parseAltNames } from "./node/tls/server-name.js";
-export { systemTrustContext } from "./node/tls/system-trust.js";
-export { asTrustAnchors } from "./node/tls/trust-anchors.js";
-export { warnOfMisuse } from "./node/warn-of-misuse.js";
+} from "./node/tls/certificate-fields.ts";
+export { DirectTrust } from "./node/tls/direct-trust.ts";
+export { explainUntrusted } from "./node/tls/explain-untrusted.ts";
+export { checkServerName, matchesHost, parseAltNames } from "./node/tls/server-name.ts";
+export { systemTrustContext } from "./node/tls/system-trust.ts";
+export { asTrustAnchors } from "./node/tls/trust-anchors.ts";
+export { warnOfMisuse } from "./node/warn-of-misuse.ts";

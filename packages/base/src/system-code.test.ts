@@ -1,7 +1,7 @@
 import { constants } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { expect, test } from "vitest";
-import { systemCode } from "./system-code.js";
+import { systemCode } from "./system-code.ts";
 
 test.each(["ENOSPC", "EDQUOT", "ESTALE"] as const)(
   "%s has its name, whatever Node calls it",

@@ -1,5 +1,5 @@
 import { constants } from "node:os";
-import { isError } from "./message-of.js";
+import { isError } from "./message-of.ts";
 
 /**
  * The name of a failed system call's error, such as "ENOSPC"; undefined for any other error. Node

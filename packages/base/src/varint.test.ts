@@ -8,7 +8,7 @@ import {
   varintValue64,
   writeVarint,
   writeVarint64,
-} from "./varint.js";
+} from "./varint.ts";
 
 /** Every power of two up to `bits` with its neighbours, where sizes and the ways of writing change. */
 function numbersUpTo(bits: number): bigint[] {

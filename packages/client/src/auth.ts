@@ -1,7 +1,7 @@
 import { authpb, etcdserverpb } from "@kvorum/api";
 import { warnOfMisuse } from "@kvorum/base/node";
-import type { CallOptions } from "./client-options.js";
-import { type Bytes, type KeyRange, keyRange, oneOf, strictKeyRange, wrongType } from "./kv/ops.js";
+import type { CallOptions } from "./client-options.ts";
+import { type Bytes, type KeyRange, keyRange, oneOf, strictKeyRange, wrongType } from "./kv/ops.ts";
 import {
   type AuthResponse,
   type AuthStatusResponse,
@@ -10,9 +10,9 @@ import {
   received,
   type UserGetResponse,
   type UserListResponse,
-} from "./responses.js";
-import { method } from "./transport/method.js";
-import type { Transport } from "./transport/transport.js";
+} from "./responses.ts";
+import { method } from "./transport/method.ts";
+import type { Transport } from "./transport/transport.ts";
 
 const { AuthDefinition } = etcdserverpb;
 const { methods } = AuthDefinition;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { unconnectedError } from "./client-error.js";
+import { unconnectedError } from "./client-error.ts";
 
 test("of a failed handshake OpenSSL's reason is left", () => {
   const openssl =

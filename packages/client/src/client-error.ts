@@ -1,7 +1,7 @@
 import { type ApiErrorName, apiErrorName, apiErrorText } from "@kvorum/api";
 import { messageOf } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
-import type { WatchResponse } from "./responses.js";
+import type { WatchResponse } from "./responses.ts";
 
 /** A gRPC status name, "CLOSED" for a closed client, or "OPTIONS" for conflicting options. */
 export type ClientErrorCode = Exclude<keyof typeof Status, "OK"> | "CLOSED" | "OPTIONS";

@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import type { InProcessCarrier } from "./transport/carrier.js";
+import type { InProcessCarrier } from "./transport/carrier.ts";
 
 /** Certificates and a key, in PEM format. */
 export interface TlsCertificates {

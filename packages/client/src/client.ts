@@ -1,25 +1,25 @@
-import { Auth } from "./auth.js";
-import { ClientError } from "./client-error.js";
-import type { CallOptions, ClientOptions } from "./client-options.js";
-import { Cluster } from "./cluster.js";
-import type { Election } from "./concurrency/election.js";
-import type { Lock } from "./concurrency/lock.js";
-import type { SessionOptions } from "./concurrency/session.js";
-import { Diagnostics } from "./diagnostics.js";
-import { type FollowOptions, follow, type Listing, type Revision } from "./kv/follow.js";
-import { ALL_KEYS } from "./kv/key-prefix.js";
-import { Keyspace } from "./kv/keyspace.js";
-import type { Kv } from "./kv/kv.js";
-import type { Bytes } from "./kv/ops.js";
-import type { Lease } from "./lease/lease.js";
-import { LeaseKeeper } from "./lease/lease-keeper.js";
-import { Maintenance } from "./maintenance.js";
-import { refuseIdleSecurity } from "./transport/idle-security.js";
-import { Transport } from "./transport/transport.js";
-import type { Change } from "./watch/change.js";
-import type { WatchOptions } from "./watch/watch.js";
-import { WatchHubs } from "./watch/watch-hubs.js";
-import type { Watcher } from "./watch/watcher.js";
+import { Auth } from "./auth.ts";
+import { ClientError } from "./client-error.ts";
+import type { CallOptions, ClientOptions } from "./client-options.ts";
+import { Cluster } from "./cluster.ts";
+import type { Election } from "./concurrency/election.ts";
+import type { Lock } from "./concurrency/lock.ts";
+import type { SessionOptions } from "./concurrency/session.ts";
+import { Diagnostics } from "./diagnostics.ts";
+import { type FollowOptions, follow, type Listing, type Revision } from "./kv/follow.ts";
+import { ALL_KEYS } from "./kv/key-prefix.ts";
+import { Keyspace } from "./kv/keyspace.ts";
+import type { Kv } from "./kv/kv.ts";
+import type { Bytes } from "./kv/ops.ts";
+import type { Lease } from "./lease/lease.ts";
+import { LeaseKeeper } from "./lease/lease-keeper.ts";
+import { Maintenance } from "./maintenance.ts";
+import { refuseIdleSecurity } from "./transport/idle-security.ts";
+import { Transport } from "./transport/transport.ts";
+import type { Change } from "./watch/change.ts";
+import type { WatchOptions } from "./watch/watch.ts";
+import { WatchHubs } from "./watch/watch-hubs.ts";
+import type { Watcher } from "./watch/watcher.ts";
 
 /**
  * A client of a Kvorum or etcd cluster, over the v3 API. Requests go to the endpoints round-robin.

@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { isPeerUrl } from "@kvorum/base";
-import { ClientError } from "./client-error.js";
-import type { CallOptions } from "./client-options.js";
+import { ClientError } from "./client-error.ts";
+import type { CallOptions } from "./client-options.ts";
 import {
   type MemberAddResponse,
   type MemberListResponse,
@@ -9,9 +9,9 @@ import {
   type MemberRemoveResponse,
   type MemberUpdateResponse,
   received,
-} from "./responses.js";
-import { method } from "./transport/method.js";
-import type { Transport } from "./transport/transport.js";
+} from "./responses.ts";
+import { method } from "./transport/method.ts";
+import type { Transport } from "./transport/transport.ts";
 
 const { ClusterDefinition } = etcdserverpb;
 const MEMBER_ADD = method(ClusterDefinition, ClusterDefinition.methods.memberAdd);

@@ -1,8 +1,8 @@
 import { etcdserverpb, kvorumpb } from "@kvorum/api";
-import type { EndpointCallOptions } from "./client-options.js";
-import { type MemberListResponse, type Response, received } from "./responses.js";
-import { method } from "./transport/method.js";
-import type { Transport } from "./transport/transport.js";
+import type { EndpointCallOptions } from "./client-options.ts";
+import { type MemberListResponse, type Response, received } from "./responses.ts";
+import { method } from "./transport/method.ts";
+import type { Transport } from "./transport/transport.ts";
 
 const { DiagnosticsDefinition } = kvorumpb;
 const { methods } = DiagnosticsDefinition;

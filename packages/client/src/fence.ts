@@ -1,5 +1,5 @@
 // A fence ties a write to a lock or a leadership. A write either honours its fence or refuses it.
-import { ClientError } from "./client-error.js";
+import { ClientError } from "./client-error.ts";
 
 /** Whether the options name a fence, even one that is undefined. */
 export function hasFence(options: unknown): boolean {

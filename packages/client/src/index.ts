@@ -1,11 +1,11 @@
-export { type Access, Auth } from "./auth.js";
-export { Client } from "./client.js";
+export { type Access, Auth } from "./auth.ts";
+export { Client } from "./client.ts";
 export {
   ClientError,
   type ClientErrorCode,
   type ClientErrorDetails,
   type RefusalName,
-} from "./client-error.js";
+} from "./client-error.ts";
 export type {
   AuthOptions,
   CallOptions,
@@ -13,11 +13,11 @@ export type {
   EndpointCallOptions,
   TlsCertificates,
   TlsOptions,
-} from "./client-options.js";
-export { Cluster } from "./cluster.js";
-export { Election, type Leadership, type Proclamation } from "./concurrency/election.js";
-export type { Lock } from "./concurrency/lock.js";
-export type { SessionOptions } from "./concurrency/session.js";
+} from "./client-options.ts";
+export { Cluster } from "./cluster.ts";
+export { Election, type Leadership, type Proclamation } from "./concurrency/election.ts";
+export type { Lock } from "./concurrency/lock.ts";
+export type { SessionOptions } from "./concurrency/session.ts";
 export {
   Diagnostics,
   type KeyHistoryResponse,
@@ -25,11 +25,11 @@ export {
   type RevisionTimesResponse,
   type TrafficResponse,
   type UsageResponse,
-} from "./diagnostics.js";
-export type { WriteOptions } from "./kv/fenced-txn.js";
-export type { FollowOptions, Listing, Revision } from "./kv/follow.js";
-export { Keyspace } from "./kv/keyspace.js";
-export { Kv } from "./kv/kv.js";
+} from "./diagnostics.ts";
+export type { WriteOptions } from "./kv/fenced-txn.ts";
+export type { FollowOptions, Listing, Revision } from "./kv/follow.ts";
+export { Keyspace } from "./kv/keyspace.ts";
+export { Kv } from "./kv/kv.ts";
 export {
   type Bytes,
   type DeleteOptions,
@@ -37,9 +37,9 @@ export {
   type KeyRange,
   type PutOptions,
   readJson,
-} from "./kv/ops.js";
-export type { PagesOptions } from "./kv/pages.js";
-export type { LeaseOptions, Transaction, TransactOptions } from "./kv/transact.js";
+} from "./kv/ops.ts";
+export type { PagesOptions } from "./kv/pages.ts";
+export type { LeaseOptions, Transaction, TransactOptions } from "./kv/transact.ts";
 export {
   type Answers,
   type CompareSign,
@@ -53,11 +53,11 @@ export {
   type Txn,
   type TxnOp,
   type TxnResult,
-} from "./kv/txn.js";
-export { DELETE, type Updated, type Updater } from "./kv/update.js";
-export { Lease } from "./lease/lease.js";
-export { LeaseKeepAlive } from "./lease/lease-keep-alive.js";
-export { Maintenance, type SnapshotChunk, type SnapshotOptions } from "./maintenance.js";
+} from "./kv/txn.ts";
+export { DELETE, type Updated, type Updater } from "./kv/update.ts";
+export { Lease } from "./lease/lease.ts";
+export { LeaseKeepAlive } from "./lease/lease-keep-alive.ts";
+export { Maintenance, type SnapshotChunk, type SnapshotOptions } from "./maintenance.ts";
 export type {
   AlarmMember,
   AlarmResponse,
@@ -94,7 +94,7 @@ export type {
   UserListResponse,
   WatchEvent,
   WatchResponse,
-} from "./responses.js";
-export type { Change, DeleteChange, PutChange } from "./watch/change.js";
-export type { WatchOptions } from "./watch/watch.js";
-export { Watcher } from "./watch/watcher.js";
+} from "./responses.ts";
+export type { Change, DeleteChange, PutChange } from "./watch/change.ts";
+export type { WatchOptions } from "./watch/watch.ts";
+export { Watcher } from "./watch/watcher.ts";

@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import type { CallOptions, EndpointCallOptions } from "./client-options.js";
+import type { CallOptions, EndpointCallOptions } from "./client-options.ts";
 import {
   type AlarmMember,
   type AlarmResponse,
@@ -10,10 +10,10 @@ import {
   type Received,
   received,
   type StatusResponse,
-} from "./responses.js";
-import { Deadline } from "./retry/deadline.js";
-import { method } from "./transport/method.js";
-import type { Transport } from "./transport/transport.js";
+} from "./responses.ts";
+import { Deadline } from "./retry/deadline.ts";
+import { method } from "./transport/method.ts";
+import type { Transport } from "./transport/transport.ts";
 
 const { MaintenanceDefinition, AlarmRequest_AlarmAction } = etcdserverpb;
 const { DowngradeRequest_DowngradeAction: DowngradeAction } = etcdserverpb;

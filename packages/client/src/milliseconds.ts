@@ -1,5 +1,5 @@
 import { warnOfMisuse } from "@kvorum/base/node";
-import { ClientError } from "./client-error.js";
+import { ClientError } from "./client-error.ts";
 
 /**
  * Converts a timeout to a number. From an environment variable it is a string, which `+` would

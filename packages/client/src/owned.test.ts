@@ -1,9 +1,9 @@
 import { apiError } from "@kvorum/api";
 import { expect, onTestFinished, test } from "vitest";
-import { Client } from "./client.js";
-import { withHedging } from "./retry/hedged.js";
-import { deadEndpoint, headerAt, startFakeServer } from "./test-support.js";
-import { reloadTls } from "./transport/prepare-tls.js";
+import { Client } from "./client.ts";
+import { withHedging } from "./retry/hedged.ts";
+import { deadEndpoint, headerAt, startFakeServer } from "./test-support.ts";
+import { reloadTls } from "./transport/prepare-tls.ts";
 
 /** Each method is tested in tests/e2e/client-arguments.slow.test.ts. */
 

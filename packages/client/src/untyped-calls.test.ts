@@ -8,13 +8,13 @@ import {
   test,
   vi,
 } from "vitest";
-import { Client } from "./client.js";
-import { compare, op } from "./kv/txn.js";
-import { type FakeServer, headerAt, startFakeServer } from "./test-support.js";
-import { credentialsFor } from "./transport/credentials.js";
-import { parseEndpoint } from "./transport/endpoint.js";
-import { prepareTls } from "./transport/prepare-tls.js";
-import { Transport } from "./transport/transport.js";
+import { Client } from "./client.ts";
+import { compare, op } from "./kv/txn.ts";
+import { type FakeServer, headerAt, startFakeServer } from "./test-support.ts";
+import { credentialsFor } from "./transport/credentials.ts";
+import { parseEndpoint } from "./transport/endpoint.ts";
+import { prepareTls } from "./transport/prepare-tls.ts";
+import { Transport } from "./transport/transport.ts";
 
 /** Calls as a program without types makes them. */
 

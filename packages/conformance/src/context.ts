@@ -14,7 +14,7 @@ import {
 } from "@kvorum/backends";
 import { bytesToLatin1, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { Scratch } from "./process/scratch.js";
+import { Scratch } from "./process/scratch.ts";
 
 /**
  * A property of an engine that a member relies on. One or more checks decide each rule, and the

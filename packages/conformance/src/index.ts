@@ -8,12 +8,12 @@ export {
   Skipped,
   seedOf,
   Violation,
-} from "./context.js";
-export { assertRecords } from "./port/assertions.js";
-export { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "./port/disk/loop-disk.js";
-export { PowerDisk } from "./port/disk/power-disk.js";
-export { Model, noise, revisionKey } from "./port/model.js";
-export { PORT_RULES } from "./port/rules.js";
-export { childInput, killGroup, report, startChild } from "./process/child.js";
-export { Scratch } from "./process/scratch.js";
-export { type ConformanceOptions, testEngine } from "./test-engine.js";
+} from "./context.ts";
+export { assertRecords } from "./port/assertions.ts";
+export { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "./port/disk/loop-disk.ts";
+export { PowerDisk } from "./port/disk/power-disk.ts";
+export { Model, noise, revisionKey } from "./port/model.ts";
+export { PORT_RULES } from "./port/rules.ts";
+export { childInput, killGroup, report, startChild } from "./process/child.ts";
+export { Scratch } from "./process/scratch.ts";
+export { type ConformanceOptions, testEngine } from "./test-engine.ts";

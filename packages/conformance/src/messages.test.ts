@@ -3,8 +3,8 @@ import { join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
 import { createMemoryEngine, defineEngine } from "@kvorum/backends";
 import { expect, test } from "vitest";
-import { assertBytes, assertRecords, textRecord } from "./port/assertions.js";
-import { testEngine } from "./test-engine.js";
+import { assertBytes, assertRecords, textRecord } from "./port/assertions.ts";
+import { testEngine } from "./test-engine.ts";
 
 /** What an author reads whose engine breaks a rule: one message, of a few lines. */
 

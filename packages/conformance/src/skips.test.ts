@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { testEngine } from "./test-engine.js";
+import { testEngine } from "./test-engine.ts";
 
 type Run = (this: unknown, context?: unknown) => Promise<void>;
 

@@ -1,7 +1,7 @@
 import type { Engine } from "@kvorum/backends";
 import { portOnly } from "@kvorum/backends";
-import { type Check, ConformanceContext, Skipped, seedOf, Violation } from "./context.js";
-import { PORT_RULES } from "./port/rules.js";
+import { type Check, ConformanceContext, Skipped, seedOf, Violation } from "./context.ts";
+import { PORT_RULES } from "./port/rules.ts";
 
 export interface ConformanceOptions {
   /**

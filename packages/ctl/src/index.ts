@@ -1,3 +1,3 @@
-export type { Tool } from "./cli/program.js";
-export { kvorumctl } from "./ctl/kvorumctl-tool.js";
-export { kvorumutl } from "./utl/kvorumutl-tool.js";
+export type { Tool } from "./cli/program.ts";
+export { kvorumctl } from "./ctl/kvorumctl-tool.ts";
+export { kvorumutl } from "./utl/kvorumutl-tool.ts";

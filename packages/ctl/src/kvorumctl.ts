@@ -1,5 +1,5 @@
-import { exitWhenWritten, runProcess } from "./cli/run-process.js";
-import { kvorumctl } from "./ctl/kvorumctl-tool.js";
+import { exitWhenWritten, runProcess } from "./cli/run-process.ts";
+import { kvorumctl } from "./ctl/kvorumctl-tool.ts";
 
 // Node's deprecations are notices to developers, and no output of a command.
 process.noDeprecation = true;

@@ -1,4 +1,4 @@
-import { runProcess } from "./cli/run-process.js";
-import { kvorumutl } from "./utl/kvorumutl-tool.js";
+import { runProcess } from "./cli/run-process.ts";
+import { kvorumutl } from "./utl/kvorumutl-tool.ts";
 
 void runProcess(kvorumutl, { interruptsOnAnySignal: true });

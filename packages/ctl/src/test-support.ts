@@ -1,5 +1,5 @@
-import type { Io, Sink } from "./cli/io.js";
-import { runTool, type Tool } from "./cli/program.js";
+import type { Io, Sink } from "./cli/io.ts";
+import { runTool, type Tool } from "./cli/program.ts";
 
 export interface MemorySink extends Sink {
   /** All that was written so far. */

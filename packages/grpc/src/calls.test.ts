@@ -3,10 +3,10 @@ import { connect } from "node:http2";
 import { text } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { Flag, FrameType, Setting } from "./http2/frame.js";
-import { ErrorCode } from "./http2/http2-error.js";
-import type { Http2Exchange } from "./http2-exchange.js";
-import { echoMethods, FakeClock, type Harness, startHarness } from "./testing/harness.js";
+import { Flag, FrameType, Setting } from "./http2/frame.ts";
+import { ErrorCode } from "./http2/http2-error.ts";
+import type { Http2Exchange } from "./http2-exchange.ts";
+import { echoMethods, FakeClock, type Harness, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -16,8 +16,8 @@ import {
   requestFields,
   uint32,
   unaryRequest,
-} from "./testing/raw-client.js";
-import { type Method, Status, type StreamCall, type UnaryCall } from "./types.js";
+} from "./testing/raw-client.ts";
+import { type Method, Status, type StreamCall, type UnaryCall } from "./types.ts";
 
 const UNARY = "/test.Echo/Unary";
 const BYTES_MAX = 1000;

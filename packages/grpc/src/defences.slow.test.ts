@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { CLIENT_PREFACE, Flag, FrameType, Setting } from "./http2/frame.js";
-import { ErrorCode } from "./http2/http2-error.js";
-import type { TransportLimits } from "./limits.js";
-import { FakeClock, type Harness, startHarness } from "./testing/harness.js";
+import { CLIENT_PREFACE, Flag, FrameType, Setting } from "./http2/frame.ts";
+import { ErrorCode } from "./http2/http2-error.ts";
+import type { TransportLimits } from "./limits.ts";
+import { FakeClock, type Harness, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -14,7 +14,7 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "./testing/raw-client.js";
+} from "./testing/raw-client.ts";
 
 let harness: Harness;
 

@@ -1,16 +1,16 @@
 import type { Socket } from "node:net";
 import { afterEach, expect, it } from "vitest";
-import { Setting } from "./http2/frame.js";
-import { defaultLimits } from "./limits.js";
-import { type Harness, startHarness } from "./testing/harness.js";
+import { Setting } from "./http2/frame.ts";
+import { defaultLimits } from "./limits.ts";
+import { type Harness, startHarness } from "./testing/harness.ts";
 import {
   grpcMessage,
   headersFrame,
   RawClient,
   requestFields,
   windowUpdate,
-} from "./testing/raw-client.js";
-import type { Method, StreamCall } from "./types.js";
+} from "./testing/raw-client.ts";
+import type { Method, StreamCall } from "./types.ts";
 
 const WIDE_BYTES = 1 << 26;
 const { feedHighBytes, streamHighBytes } = defaultLimits;

@@ -4,19 +4,19 @@ import { gzipSync } from "node:zlib";
 import { createPrng, type Prng, SimulatedClock } from "@kvorum/base";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
-import { GrpcServer } from "./grpc-server.js";
-import { CLIENT_PREFACE, Flag, FRAME_HEADER_BYTES, FrameType } from "./http2/frame.js";
-import { HpackDecoder } from "./http2/hpack/decoder.js";
+import { GrpcServer } from "./grpc-server.ts";
+import { CLIENT_PREFACE, Flag, FRAME_HEADER_BYTES, FrameType } from "./http2/frame.ts";
+import { HpackDecoder } from "./http2/hpack/decoder.ts";
 import {
   encodeFields,
   encodeIndexingField,
   encodeInteger,
   type Field,
-} from "./http2/hpack/encoder.js";
-import { STATIC_TABLE_END } from "./http2/hpack/static-table.js";
-import type { Http2Handler } from "./http2-exchange.js";
-import type { TransportLimits } from "./limits.js";
-import { echoMethods, startHarness, testSeed } from "./testing/harness.js";
+} from "./http2/hpack/encoder.ts";
+import { STATIC_TABLE_END } from "./http2/hpack/static-table.ts";
+import type { Http2Handler } from "./http2-exchange.ts";
+import type { TransportLimits } from "./limits.ts";
+import { echoMethods, startHarness, testSeed } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -28,7 +28,7 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "./testing/raw-client.js";
+} from "./testing/raw-client.ts";
 
 const PATHS = ["Unary", "Copy", "Fail", "Hang", "Bidi", "Download", "Nothing"];
 

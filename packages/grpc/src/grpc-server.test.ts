@@ -5,10 +5,10 @@ import type { Socket } from "node:net";
 import { createServer } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { GrpcServer } from "./grpc-server.js";
-import { CLIENT_PREFACE, Flag, FrameType, Setting, STREAM_ID_MAX } from "./http2/frame.js";
-import { sniffProtocol } from "./sniff.js";
-import { echoMethods, FakeClock, type Harness, listen, startHarness } from "./testing/harness.js";
+import { GrpcServer } from "./grpc-server.ts";
+import { CLIENT_PREFACE, Flag, FrameType, Setting, STREAM_ID_MAX } from "./http2/frame.ts";
+import { sniffProtocol } from "./sniff.ts";
+import { echoMethods, FakeClock, type Harness, listen, startHarness } from "./testing/harness.ts";
 import {
   frame,
   grpcMessage,
@@ -17,8 +17,8 @@ import {
   settingsFrame,
   unaryRequest,
   windowUpdate,
-} from "./testing/raw-client.js";
-import type { Method, Peer, UnaryCall } from "./types.js";
+} from "./testing/raw-client.ts";
+import type { Method, Peer, UnaryCall } from "./types.ts";
 
 const UNARY = "/test.Echo/Unary";
 

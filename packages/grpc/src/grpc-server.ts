@@ -1,20 +1,20 @@
 import type { Socket } from "node:net";
 import type { Clock } from "@kvorum/base";
-import { Connection } from "./connection/connection.js";
-import type { KeepaliveOptions } from "./connection/keepalive.js";
-import { ReadScheduler } from "./connection/read-scheduler.js";
-import { UploadBudget } from "./flow-control/uploads/upload-budget.js";
-import { WindowGrants } from "./flow-control/uploads/window-grants.js";
-import type { Http2Error } from "./http2/http2-error.js";
-import { ChunkPool } from "./http2/output.js";
-import type { Http2Handler } from "./http2-exchange.js";
-import { defaultLimits, type TransportLimits } from "./limits.js";
-import { MethodResolver } from "./method-resolver.js";
-import { StalledReaders } from "./send/stalled-readers.js";
-import type { Flushable, ServerContext, TransportCounters } from "./server-context.js";
-import { DeadlineWheel } from "./stream/deadline-wheel.js";
-import { RequestBudget } from "./stream/request-budget.js";
-import type { Method, MethodTable, Peer, TransportStat } from "./types.js";
+import { Connection } from "./connection/connection.ts";
+import type { KeepaliveOptions } from "./connection/keepalive.ts";
+import { ReadScheduler } from "./connection/read-scheduler.ts";
+import { UploadBudget } from "./flow-control/uploads/upload-budget.ts";
+import { WindowGrants } from "./flow-control/uploads/window-grants.ts";
+import type { Http2Error } from "./http2/http2-error.ts";
+import { ChunkPool } from "./http2/output.ts";
+import type { Http2Handler } from "./http2-exchange.ts";
+import { defaultLimits, type TransportLimits } from "./limits.ts";
+import { MethodResolver } from "./method-resolver.ts";
+import { StalledReaders } from "./send/stalled-readers.ts";
+import type { Flushable, ServerContext, TransportCounters } from "./server-context.ts";
+import { DeadlineWheel } from "./stream/deadline-wheel.ts";
+import { RequestBudget } from "./stream/request-budget.ts";
+import type { Method, MethodTable, Peer, TransportStat } from "./types.ts";
 
 export interface GrpcServerOptions {
   readonly methods: MethodTable;

@@ -1,6 +1,6 @@
-import type { Field } from "./http2/hpack/encoder.js";
-import type { Stream } from "./stream/stream.js";
-import type { Metadata, Peer } from "./types.js";
+import type { Field } from "./http2/hpack/encoder.ts";
+import type { Stream } from "./stream/stream.ts";
+import type { Metadata, Peer } from "./types.ts";
 
 /**
  * A complete plain HTTP/2 request and its response, for HTTP endpoints on a port that also serves

@@ -1,12 +1,12 @@
-export { type Upload, UploadBudget, type Uploader } from "./flow-control/uploads/upload-budget.js";
-export { GrpcServer } from "./grpc-server.js";
-export type { Http2Exchange, Http2Handler } from "./http2-exchange.js";
-export type { TransportLimits } from "./limits.js";
-export { defaultLimits as transportLimits, RESPONSE_BYTES_MAX } from "./limits.js";
-export { StalledReaders, type UnreadResponse } from "./send/stalled-readers.js";
-export { sniffProtocol } from "./sniff.js";
-export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.js";
-export { REQUEST_BUDGET_TEXT } from "./stream/request-budget.js";
+export { type Upload, UploadBudget, type Uploader } from "./flow-control/uploads/upload-budget.ts";
+export { GrpcServer } from "./grpc-server.ts";
+export type { Http2Exchange, Http2Handler } from "./http2-exchange.ts";
+export type { TransportLimits } from "./limits.ts";
+export { defaultLimits as transportLimits, RESPONSE_BYTES_MAX } from "./limits.ts";
+export { StalledReaders, type UnreadResponse } from "./send/stalled-readers.ts";
+export { sniffProtocol } from "./sniff.ts";
+export { NO_REQUEST_MESSAGE } from "./stream/message-receiver.ts";
+export { REQUEST_BUDGET_TEXT } from "./stream/request-budget.ts";
 export {
   type CallObserver,
   type FrameSpace,
@@ -23,4 +23,4 @@ export {
   type StatusCode,
   type StreamCall,
   type UnaryCall,
-} from "./types.js";
+} from "./types.ts";

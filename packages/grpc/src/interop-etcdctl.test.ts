@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { startHarness } from "./testing/harness.js";
-import type { Method } from "./types.js";
+import { startHarness } from "./testing/harness.ts";
+import type { Method } from "./types.ts";
 
 /**
  * etcd's own client, written in Go: `etcdctl` on PATH or named by KVORUM_TEST_ETCDCTL. It gets a

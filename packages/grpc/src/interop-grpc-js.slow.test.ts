@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { Client, credentials, Metadata, type ServiceError, status } from "@grpc/grpc-js";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { echoMethods, type Harness, startHarness } from "./testing/harness.js";
+import { echoMethods, type Harness, startHarness } from "./testing/harness.ts";
 
 /** The reference client for Node, against this server. */
 

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { GrpcServer } from "./grpc-server.js";
-import { echoMethods, type Harness, listen, startHarness } from "./testing/harness.js";
-import { grpcMessage } from "./testing/raw-client.js";
+import { GrpcServer } from "./grpc-server.ts";
+import { echoMethods, type Harness, listen, startHarness } from "./testing/harness.ts";
+import { grpcMessage } from "./testing/raw-client.ts";
 
 /** Node's own HTTP/2 client (nghttp2), against this server. */
 

@@ -1,5 +1,5 @@
-import type { Refusal } from "./headers/grpc-status.js";
-import { type Method, type MethodTable, Status } from "./types.js";
+import type { Refusal } from "./headers/grpc-status.ts";
+import { type Method, type MethodTable, Status } from "./types.ts";
 
 /** Finds methods by path, and builds the error for an unknown path. */
 export class MethodResolver {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { Flag, FrameType } from "./http2/frame.js";
-import { ErrorCode } from "./http2/http2-error.js";
-import { startHarness } from "./testing/harness.js";
+import { Flag, FrameType } from "./http2/frame.ts";
+import { ErrorCode } from "./http2/http2-error.ts";
+import { startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -12,7 +12,7 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "./testing/raw-client.js";
+} from "./testing/raw-client.ts";
 
 /** Habits of clients other than grpc-go and grpc-js, which the defences must bear. */
 

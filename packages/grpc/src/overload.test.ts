@@ -1,16 +1,16 @@
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
-import { Flag } from "./http2/frame.js";
-import { FakeClock, type Harness, startHarness } from "./testing/harness.js";
+import { Flag } from "./http2/frame.ts";
+import { FakeClock, type Harness, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   grpcMessage,
   headersFrame,
   RawClient,
   requestFields,
-} from "./testing/raw-client.js";
-import type { CallObserver, Method } from "./types.js";
+} from "./testing/raw-client.ts";
+import type { CallObserver, Method } from "./types.ts";
 
 const CALLS = 1_200;
 const WORK_MS = 1;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { CLIENT_PREFACE, Flag, FrameType, Setting } from "./http2/frame.js";
-import { ErrorCode } from "./http2/http2-error.js";
-import { type Harness, startHarness } from "./testing/harness.js";
+import { CLIENT_PREFACE, Flag, FrameType, Setting } from "./http2/frame.ts";
+import { ErrorCode } from "./http2/http2-error.ts";
+import { type Harness, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -12,7 +12,7 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "./testing/raw-client.js";
+} from "./testing/raw-client.ts";
 
 const UNARY = "/test.Echo/Unary";
 const HANG = "/test.Echo/Hang";

@@ -1,16 +1,16 @@
 import type { Clock } from "@kvorum/base";
-import type { KeepaliveOptions } from "./connection/keepalive.js";
-import type { ReadScheduler } from "./connection/read-scheduler.js";
-import type { UploadBudget } from "./flow-control/uploads/upload-budget.js";
-import type { WindowGrants } from "./flow-control/uploads/window-grants.js";
-import type { Http2Error } from "./http2/http2-error.js";
-import type { ChunkPool } from "./http2/output.js";
-import type { TransportLimits } from "./limits.js";
-import type { MethodResolver } from "./method-resolver.js";
-import type { StalledReaders } from "./send/stalled-readers.js";
-import type { DeadlineWheel } from "./stream/deadline-wheel.js";
-import type { RequestBudget } from "./stream/request-budget.js";
-import type { Peer } from "./types.js";
+import type { KeepaliveOptions } from "./connection/keepalive.ts";
+import type { ReadScheduler } from "./connection/read-scheduler.ts";
+import type { UploadBudget } from "./flow-control/uploads/upload-budget.ts";
+import type { WindowGrants } from "./flow-control/uploads/window-grants.ts";
+import type { Http2Error } from "./http2/http2-error.ts";
+import type { ChunkPool } from "./http2/output.ts";
+import type { TransportLimits } from "./limits.ts";
+import type { MethodResolver } from "./method-resolver.ts";
+import type { StalledReaders } from "./send/stalled-readers.ts";
+import type { DeadlineWheel } from "./stream/deadline-wheel.ts";
+import type { RequestBudget } from "./stream/request-budget.ts";
+import type { Peer } from "./types.ts";
 
 /** Counters that the connections of a server share. */
 export interface TransportCounters {

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
-import { CLIENT_PREFACE } from "./http2/frame.js";
+import { CLIENT_PREFACE } from "./http2/frame.ts";
 
 /**
  * "http2" means that the first bytes match the preface; the server checks the rest. "tls" means

@@ -1,26 +1,26 @@
-export { BufferedBackend } from "./buffer/buffered-backend.js";
-export type { EngineMeter } from "./buffer/buffered-backend-options.js";
-export type { BufferedStore } from "./buffer/buffered-store.js";
-export { checkStore, verifiedView } from "./check/digest-check.js";
-export { checkedView } from "./check/size-check.js";
-export type { Compaction } from "./compaction/compactor.js";
-export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.js";
-export { isLoss, MvccError } from "./error.js";
-export type { KeyVersion } from "./events/key-versions.js";
-export type { KeyRange } from "./key-index/packed/key-tree.js";
-export { LeaseTime } from "./lease/lease-time.js";
+export { BufferedBackend } from "./buffer/buffered-backend.ts";
+export type { EngineMeter } from "./buffer/buffered-backend-options.ts";
+export type { BufferedStore } from "./buffer/buffered-store.ts";
+export { checkStore, verifiedView } from "./check/digest-check.ts";
+export { checkedView } from "./check/size-check.ts";
+export type { Compaction } from "./compaction/compactor.ts";
+export type { HashCaller, Hashes, RevisionHash } from "./compaction/hasher.ts";
+export { isLoss, MvccError } from "./error.ts";
+export type { KeyVersion } from "./events/key-versions.ts";
+export type { KeyRange } from "./key-index/packed/key-tree.ts";
+export { LeaseTime } from "./lease/lease-time.ts";
 export {
   type LeaseStatus,
   Lessor,
   type LessorCounters,
   type RenewCallback,
-} from "./lease/lessor.js";
-export { limits as mvccLimits } from "./limits.js";
-export type { GatheredRead } from "./read/gathered-reads.js";
-export type { RangeChunk } from "./read/range-stream.js";
-export type { LatestRecord } from "./read/read-latest.js";
-export type { RangeReader } from "./read/time-slices.js";
-export { encodeKeyValue, KeyValueReader } from "./record/key-value.js";
+} from "./lease/lessor.ts";
+export { limits as mvccLimits } from "./limits.ts";
+export type { GatheredRead } from "./read/gathered-reads.ts";
+export type { RangeChunk } from "./read/range-stream.ts";
+export type { LatestRecord } from "./read/read-latest.ts";
+export type { RangeReader } from "./read/time-slices.ts";
+export { encodeKeyValue, KeyValueReader } from "./record/key-value.ts";
 export {
   decodeMetaRevision,
   encodeRevisionKey,
@@ -29,25 +29,25 @@ export {
   revisionKeyMain,
   revisionKeySub,
   TOMBSTONE_KEY_BYTES,
-} from "./record/revision-key.js";
-export { Slab } from "./record/slab.js";
-export { decodeStored, requireBytes, storedNumber } from "./record/stored-value.js";
-export { ArrivingIndex } from "./recovery/checkpoint/arriving-index.js";
-export { INDEX_ENDING, TOMBSTONES_ENDING } from "./recovery/checkpoint/checkpoint-location.js";
-export type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
+} from "./record/revision-key.ts";
+export { Slab } from "./record/slab.ts";
+export { decodeStored, requireBytes, storedNumber } from "./record/stored-value.ts";
+export { ArrivingIndex } from "./recovery/checkpoint/arriving-index.ts";
+export { INDEX_ENDING, TOMBSTONES_ENDING } from "./recovery/checkpoint/checkpoint-location.ts";
+export type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.ts";
 export {
   checkpointedSizes,
   FINISHED_COMPACT_KEY,
   SCHEDULED_COMPACT_KEY,
-} from "./recovery/restore.js";
-export { scrubStore } from "./recovery/scrub-store.js";
-export { Store } from "./store.js";
-export type { StoreOptions } from "./store-options.js";
-export type { StoreCounters, StoreTimings } from "./store-state.js";
-export { RecordSum } from "./txn/record-sum.js";
-export type { SlicedWrite } from "./txn/sliced-write.js";
-export type { PastEvents, Revision, WatchSink } from "./types.js";
-export { type Interval, IntervalTree } from "./watch/interval-tree.js";
-export type { ResponsePiece, WatchOutput } from "./watch/output.js";
-export { WatchHub } from "./watch/watch-hub.js";
-export { WatchStream } from "./watch/watch-stream.js";
+} from "./recovery/restore.ts";
+export { scrubStore } from "./recovery/scrub-store.ts";
+export { Store } from "./store.ts";
+export type { StoreOptions } from "./store-options.ts";
+export type { StoreCounters, StoreTimings } from "./store-state.ts";
+export { RecordSum } from "./txn/record-sum.ts";
+export type { SlicedWrite } from "./txn/sliced-write.ts";
+export type { PastEvents, Revision, WatchSink } from "./types.ts";
+export { type Interval, IntervalTree } from "./watch/interval-tree.ts";
+export type { ResponsePiece, WatchOutput } from "./watch/output.ts";
+export { WatchHub } from "./watch/watch-hub.ts";
+export { WatchStream } from "./watch/watch-stream.ts";

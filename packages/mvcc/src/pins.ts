@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
-import type { RevisionSet } from "./compaction/revision-set.js";
-import { limits } from "./limits.js";
+import type { RevisionSet } from "./compaction/revision-set.ts";
+import { limits } from "./limits.ts";
 
 /** A revocable pin, for a reader whose speed depends on its client. */
 export interface RevocablePin {

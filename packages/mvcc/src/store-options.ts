@@ -1,11 +1,11 @@
 import type { Clock } from "@kvorum/base";
-import type { RecordStore } from "./buffer/record-store.js";
-import type { LeaseAttachments } from "./lease/lease-attachments.js";
-import type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.js";
-import type { RestoreOptions } from "./recovery/restore.js";
-import type { StoreCounters, StoreTimings } from "./store-state.js";
-import type { RecordSum } from "./txn/record-sum.js";
-import type { WatchSink } from "./types.js";
+import type { RecordStore } from "./buffer/record-store.ts";
+import type { LeaseAttachments } from "./lease/lease-attachments.ts";
+import type { CheckpointOptions } from "./recovery/checkpoint/checkpointer.ts";
+import type { RestoreOptions } from "./recovery/restore.ts";
+import type { StoreCounters, StoreTimings } from "./store-state.ts";
+import type { RecordSum } from "./txn/record-sum.ts";
+import type { WatchSink } from "./types.ts";
 
 /** What `Store.open` takes. */
 export interface StoreOptions {

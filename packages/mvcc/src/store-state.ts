@@ -1,16 +1,16 @@
 import { apiError } from "@kvorum/api";
 import { bytesToLatin1, type Clock, type MainRevision, type TimeBudget } from "@kvorum/base";
-import type { RecordStore } from "./buffer/record-store.js";
-import type { CacheCounters, RecordReader } from "./cache/record-reader.js";
-import type { KeyRange } from "./key-index/packed/key-tree.js";
-import { keyAfter, type TreeIndex } from "./key-index/tree-index.js";
-import type { LeaseAttachments } from "./lease/lease-attachments.js";
-import type { Pins } from "./pins.js";
-import type { LargeReads } from "./read/large-reads.js";
-import type { RemainingKeyCounts } from "./read/remaining-key-counts.js";
-import type { Slab } from "./record/slab.js";
-import type { RecordSum } from "./txn/record-sum.js";
-import type { StrayRecord, WatchSink } from "./types.js";
+import type { RecordStore } from "./buffer/record-store.ts";
+import type { CacheCounters, RecordReader } from "./cache/record-reader.ts";
+import type { KeyRange } from "./key-index/packed/key-tree.ts";
+import { keyAfter, type TreeIndex } from "./key-index/tree-index.ts";
+import type { LeaseAttachments } from "./lease/lease-attachments.ts";
+import type { Pins } from "./pins.ts";
+import type { LargeReads } from "./read/large-reads.ts";
+import type { RemainingKeyCounts } from "./read/remaining-key-counts.ts";
+import type { Slab } from "./record/slab.ts";
+import type { RecordSum } from "./txn/record-sum.ts";
+import type { StrayRecord, WatchSink } from "./types.ts";
 
 /**
  * Counts for the metrics since the member started. A store that replaces another continues them.

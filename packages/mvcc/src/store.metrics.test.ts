@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { openStore } from "./testing/open-store.js";
-import { putOf, rangeOf } from "./testing/requests.js";
+import { openStore } from "./testing/open-store.ts";
+import { putOf, rangeOf } from "./testing/requests.ts";
 
 test("counts each record that is read as a cache hit or a miss", async () => {
   const filling = await openStore();

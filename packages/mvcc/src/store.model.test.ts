@@ -8,18 +8,18 @@ import {
 } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { limits } from "./limits.js";
-import type { LatestRecord } from "./read/read-latest.js";
-import { storedBytes } from "./record/revision-key.js";
+import { limits } from "./limits.ts";
+import type { LatestRecord } from "./read/read-latest.ts";
+import { storedBytes } from "./record/revision-key.ts";
 import {
   type ModelStore as Model,
   ModelStore,
   type ModelTransaction,
   Refusal,
-} from "./testing/model-store.js";
-import { FakeLeases, type OpenedStore, openStore } from "./testing/open-store.js";
-import { RandomRequests } from "./testing/random-requests.js";
-import { op, plain, plainEvent, rangeOf } from "./testing/requests.js";
+} from "./testing/model-store.ts";
+import { FakeLeases, type OpenedStore, openStore } from "./testing/open-store.ts";
+import { RandomRequests } from "./testing/random-requests.ts";
+import { op, plain, plainEvent, rangeOf } from "./testing/requests.ts";
 
 const RUNS = 6;
 const STEPS = 400;

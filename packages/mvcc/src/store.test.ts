@@ -1,7 +1,7 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type OpenedStore, openStore } from "./testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.js";
+import { type OpenedStore, openStore } from "./testing/open-store.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.ts";
 
 let opened: OpenedStore;
 beforeEach(async () => {

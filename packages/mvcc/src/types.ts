@@ -1,6 +1,6 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
 import type { MainRevision, TimeBudget } from "@kvorum/base";
-import type { KeyRange } from "./key-index/packed/key-tree.js";
+import type { KeyRange } from "./key-index/packed/key-tree.ts";
 
 /** `main` numbers the request that made the change, `sub` the change within it, from 0. */
 export interface Revision {

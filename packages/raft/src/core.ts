@@ -1,11 +1,11 @@
 import type { LogIndex, MemberId, Term } from "@kvorum/base";
-import type { Delivery } from "./log/delivery.js";
-import type { RaftLog } from "./log/raft-log.js";
-import { createMessage, type Mutable } from "./messages.js";
-import type { RawNodeOptions } from "./raw-node.js";
-import type { ReadQueue } from "./read/read-queue.js";
-import type { Tracker } from "./tracker/tracker.js";
-import { type Message, MessageType, type ReadState, type Role } from "./types.js";
+import type { Delivery } from "./log/delivery.ts";
+import type { RaftLog } from "./log/raft-log.ts";
+import { createMessage, type Mutable } from "./messages.ts";
+import type { RawNodeOptions } from "./raw-node.ts";
+import type { ReadQueue } from "./read/read-queue.ts";
+import type { Tracker } from "./tracker/tracker.ts";
+import { type Message, MessageType, type ReadState, type Role } from "./types.ts";
 
 /**
  * The state of one member of the group, shared by the modules that each own a part of the protocol:

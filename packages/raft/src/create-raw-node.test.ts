@@ -11,8 +11,8 @@ import {
   type RawNode,
   type RawNodeOptions,
   type Ready,
-} from "./index.js";
-import { createMessage } from "./messages.js";
+} from "./index.ts";
+import { createMessage } from "./messages.ts";
 
 const noConfState = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
 

@@ -1,15 +1,15 @@
 import { assert, hexId, type LogIndex, type MemberId, type Term } from "@kvorum/base";
-import { changeConfiguration } from "./confchange/conf-change.js";
-import { encodeConfChange } from "./confchange/conf-change-codec.js";
-import { normalizeConfState } from "./confchange/conf-state.js";
-import type { Core } from "./core.js";
-import { describeConfState } from "./describe.js";
-import { campaign } from "./election.js";
-import { installSnapshot } from "./follower.js";
-import { Delivery } from "./log/delivery.js";
-import { RaftLog } from "./log/raft-log.js";
-import { createMessage, noEntries } from "./messages.js";
-import { accepted, leaveJointWhenDue, propose, proposeEntries } from "./proposal.js";
+import { changeConfiguration } from "./confchange/conf-change.ts";
+import { encodeConfChange } from "./confchange/conf-change-codec.ts";
+import { normalizeConfState } from "./confchange/conf-state.ts";
+import type { Core } from "./core.ts";
+import { describeConfState } from "./describe.ts";
+import { campaign } from "./election.ts";
+import { installSnapshot } from "./follower.ts";
+import { Delivery } from "./log/delivery.ts";
+import { RaftLog } from "./log/raft-log.ts";
+import { createMessage, noEntries } from "./messages.ts";
+import { accepted, leaveJointWhenDue, propose, proposeEntries } from "./proposal.ts";
 import type {
   Progress,
   ProposalResult,
@@ -17,27 +17,27 @@ import type {
   RawNode,
   RawNodeOptions,
   Ready,
-} from "./raw-node.js";
+} from "./raw-node.ts";
 import {
   confirmsReadsAlone,
   forwardRead,
   handleReadRequest,
   serveConfirmedReads,
-} from "./read/read-index.js";
-import { ReadQueue } from "./read/read-queue.js";
-import { ReadyQueue } from "./ready-queue.js";
+} from "./read/read-index.ts";
+import { ReadQueue } from "./read/read-queue.ts";
+import { ReadyQueue } from "./ready-queue.ts";
 import {
   acknowledgeOwn,
   handleSnapshotReport,
   handleUnreachable,
   maybeCommit,
   want,
-} from "./replication.js";
-import { step } from "./step.js";
-import { tick } from "./tick.js";
-import { Tracker } from "./tracker/tracker.js";
-import { forwardTransfer, startTransfer } from "./transfer.js";
-import { becomeFollower } from "./transitions.js";
+} from "./replication.ts";
+import { step } from "./step.ts";
+import { tick } from "./tick.ts";
+import { Tracker } from "./tracker/tracker.ts";
+import { forwardTransfer, startTransfer } from "./transfer.ts";
+import { becomeFollower } from "./transitions.ts";
 import {
   type ConfChange,
   type ConfChangeV2,
@@ -46,7 +46,7 @@ import {
   type Message,
   MessageType,
   type Snapshot,
-} from "./types.js";
+} from "./types.ts";
 
 /** A member of a Raft group, restarted from what `options` say the disk holds. */
 export function createRawNode(options: RawNodeOptions): RawNode {

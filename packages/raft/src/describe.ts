@@ -1,6 +1,6 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import type { FollowerProgress } from "./tracker/follower-progress.js";
-import { type ConfChangeSingle, ConfChangeType, type ConfState } from "./types.js";
+import type { FollowerProgress } from "./tracker/follower-progress.ts";
+import { type ConfChangeSingle, ConfChangeType, type ConfState } from "./types.ts";
 
 /** As etcd logs it, ids in hexadecimal: "voters=(1 2 3)&&(1 2) learners=(4) autoleave". */
 export function describeConfState(config: ConfState): string {

@@ -1,13 +1,13 @@
 import { equalBytes, hexId, type MemberId } from "@kvorum/base";
-import { type Core, draft, send, sendAfterSync } from "./core.js";
-import { campaignTransferContext, messageName } from "./messages.js";
+import { type Core, draft, send, sendAfterSync } from "./core.ts";
+import { campaignTransferContext, messageName } from "./messages.ts";
 import {
   becomeCandidate,
   becomeFollower,
   becomeLeader,
   becomePreCandidate,
-} from "./transitions.js";
-import { type Message, MessageType } from "./types.js";
+} from "./transitions.ts";
+import { type Message, MessageType } from "./types.ts";
 
 export type CampaignKind = "pre-election" | "election" | "transfer";
 

@@ -1,9 +1,9 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import { normalizeConfState } from "./confchange/conf-state.js";
-import { type Core, draft, send, sendAfterSync } from "./core.js";
-import { describeConfState } from "./describe.js";
-import { becomeFollower } from "./transitions.js";
-import { type Message, MessageType, type Snapshot } from "./types.js";
+import { normalizeConfState } from "./confchange/conf-state.ts";
+import { type Core, draft, send, sendAfterSync } from "./core.ts";
+import { describeConfState } from "./describe.ts";
+import { becomeFollower } from "./transitions.ts";
+import { type Message, MessageType, type Snapshot } from "./types.ts";
 
 /** What a follower does with the leader's MsgApp, MsgHeartbeat and MsgSnap. */
 export function handleLeaderMessage(core: Core, message: Message): void {

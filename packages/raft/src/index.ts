@@ -1,6 +1,6 @@
-export { decodeConfChange, encodeConfChange } from "./confchange/conf-change-codec.js";
-export { createRawNode } from "./create-raw-node.js";
-export { entryBytes, isLocalType, messageName, payloadBytes } from "./messages.js";
+export { decodeConfChange, encodeConfChange } from "./confchange/conf-change-codec.ts";
+export { createRawNode } from "./create-raw-node.ts";
+export { entryBytes, isLocalType, messageName, payloadBytes } from "./messages.ts";
 export type {
   Backlog,
   FollowerState,
@@ -10,7 +10,7 @@ export type {
   RawNode,
   RawNodeOptions,
   Ready,
-} from "./raw-node.js";
+} from "./raw-node.ts";
 export {
   type ConfChange,
   type ConfChangeSingle,
@@ -28,4 +28,4 @@ export {
   type Snapshot,
   type SnapshotMetadata,
   type SoftState,
-} from "./types.js";
+} from "./types.ts";

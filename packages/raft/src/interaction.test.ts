@@ -1,8 +1,8 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { raftLimits } from "./limits.js";
-import { runScript } from "./testing/script.js";
+import { raftLimits } from "./limits.ts";
+import { runScript } from "./testing/script.ts";
 
 const folder = fileURLToPath(new URL("../testdata/", import.meta.url));
 const scripts = readdirSync(folder).filter((name) => name.endsWith(".txt"));

@@ -1,5 +1,5 @@
 import { type MemberId, type Term, varintSize } from "@kvorum/base";
-import { type Entry, type Message, MessageType } from "./types.js";
+import { type Entry, type Message, MessageType } from "./types.ts";
 
 export type Mutable<Shape> = { -readonly [Key in keyof Shape]: Shape[Key] };
 

@@ -1,11 +1,11 @@
 import { hexId, type Term } from "@kvorum/base";
-import { isJoint, leavesJoint, toV2 } from "./confchange/conf-change.js";
-import { decodeConfChange } from "./confchange/conf-change-codec.js";
-import { type Core, draft, send } from "./core.js";
-import { describeChanges, describeConfState } from "./describe.js";
-import { emptyBytes, payloadBytes } from "./messages.js";
-import type { ProposalResult } from "./raw-node.js";
-import { type ConfChange, type ConfChangeV2, type Entry, EntryType, MessageType } from "./types.js";
+import { isJoint, leavesJoint, toV2 } from "./confchange/conf-change.ts";
+import { decodeConfChange } from "./confchange/conf-change-codec.ts";
+import { type Core, draft, send } from "./core.ts";
+import { describeChanges, describeConfState } from "./describe.ts";
+import { emptyBytes, payloadBytes } from "./messages.ts";
+import type { ProposalResult } from "./raw-node.ts";
+import { type ConfChange, type ConfChangeV2, type Entry, EntryType, MessageType } from "./types.ts";
 
 export const accepted: ProposalResult = { ok: true };
 

@@ -9,7 +9,7 @@ import type {
   ReadState,
   Snapshot,
   SoftState,
-} from "./types.js";
+} from "./types.ts";
 
 /**
  * One batch of work for the host. Accepting it (`ready()`) moves the core on: the next `ready()`

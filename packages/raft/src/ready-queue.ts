@@ -1,9 +1,9 @@
 import { assert, hexId, type LogIndex, type MemberId, type Term } from "@kvorum/base";
-import type { Core } from "./core.js";
-import { countOwnVote } from "./election.js";
-import type { Ready } from "./raw-node.js";
-import { acknowledgeOwn, flush } from "./replication.js";
-import type { HardState, Message, ReadState, Role, SoftState } from "./types.js";
+import type { Core } from "./core.ts";
+import { countOwnVote } from "./election.ts";
+import type { Ready } from "./raw-node.ts";
+import { acknowledgeOwn, flush } from "./replication.ts";
+import type { HardState, Message, ReadState, Role, SoftState } from "./types.ts";
 
 /** A Ready that the host is saving. */
 interface Flight {

@@ -1,12 +1,12 @@
 // Step 7 of the write path: once a quorum has the entries, the commit index moves.
 import { hexId, type LogIndex, type MemberId } from "@kvorum/base";
-import { type Core, draft, send } from "./core.js";
-import { describeProgress } from "./describe.js";
-import { noEntries } from "./messages.js";
-import { confirmReads, readContext, releasePostponedReads } from "./read/read-index.js";
-import type { FollowerProgress } from "./tracker/follower-progress.js";
-import { sendTimeoutNow } from "./transfer.js";
-import { type Entry, type Message, MessageType } from "./types.js";
+import { type Core, draft, send } from "./core.ts";
+import { describeProgress } from "./describe.ts";
+import { noEntries } from "./messages.ts";
+import { confirmReads, readContext, releasePostponedReads } from "./read/read-index.ts";
+import type { FollowerProgress } from "./tracker/follower-progress.ts";
+import { sendTimeoutNow } from "./transfer.ts";
+import { type Entry, type Message, MessageType } from "./types.ts";
 
 /**
  * The leader's side of replication. Events only set flags; `flush` builds the messages when the

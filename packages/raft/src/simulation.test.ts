@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { canNobodyLead } from "./testing/election-outlook.js";
-import { Environment } from "./testing/environment.js";
-import { runScript } from "./testing/script.js";
-import { Simulation, type SimulationOptions } from "./testing/simulation.js";
+import { canNobodyLead } from "./testing/election-outlook.ts";
+import { Environment } from "./testing/environment.ts";
+import { runScript } from "./testing/script.ts";
+import { Simulation, type SimulationOptions } from "./testing/simulation.ts";
 
 /** KVORUM_SEED=<n> runs that seed alone. */
 const given = process.env.KVORUM_SEED;

@@ -1,10 +1,10 @@
 import { createPrng, InvariantError } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { noConfState } from "./confchange/conf-state.js";
-import { createMessage } from "./messages.js";
-import { Disk } from "./testing/disk.js";
-import { Host } from "./testing/host.js";
-import { EntryType, type Message, MessageType } from "./types.js";
+import { noConfState } from "./confchange/conf-state.ts";
+import { createMessage } from "./messages.ts";
+import { Disk } from "./testing/disk.ts";
+import { Host } from "./testing/host.ts";
+import { EntryType, type Message, MessageType } from "./types.ts";
 
 function hostOf(id: bigint, sent: Message[] = []): Host {
   const disk = new Disk();

@@ -1,5 +1,5 @@
 import { assert, hexId } from "@kvorum/base";
-import type { Core } from "./core.js";
+import type { Core } from "./core.ts";
 import {
   campaign,
   handleVoteRequest,
@@ -7,15 +7,15 @@ import {
   ignoreVote,
   isInLease,
   rejectVote,
-} from "./election.js";
-import { concede, handleLeaderMessage, respondToOldLeader } from "./follower.js";
-import { isLeaderType, isLocalType, isResponseType, messageName } from "./messages.js";
-import { proposeEntries } from "./proposal.js";
-import { forwardRead, handleReadRequest, handleReadResponse } from "./read/read-index.js";
-import { handleAppendResponse, handleHeartbeatResponse, want } from "./replication.js";
-import { forwardTransfer, startTransfer } from "./transfer.js";
-import { becomeFollower } from "./transitions.js";
-import { type Message, MessageType } from "./types.js";
+} from "./election.ts";
+import { concede, handleLeaderMessage, respondToOldLeader } from "./follower.ts";
+import { isLeaderType, isLocalType, isResponseType, messageName } from "./messages.ts";
+import { proposeEntries } from "./proposal.ts";
+import { forwardRead, handleReadRequest, handleReadResponse } from "./read/read-index.ts";
+import { handleAppendResponse, handleHeartbeatResponse, want } from "./replication.ts";
+import { forwardTransfer, startTransfer } from "./transfer.ts";
+import { becomeFollower } from "./transitions.ts";
+import { type Message, MessageType } from "./types.ts";
 
 /**
  * Handles a message from another member. The network may duplicate, delay and reorder, and a

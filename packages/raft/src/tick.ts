@@ -1,9 +1,9 @@
 import { hexId } from "@kvorum/base";
-import type { Core } from "./core.js";
-import { campaign, isPromotable } from "./election.js";
-import { leaveJointWhenDue } from "./proposal.js";
-import { repeatTimeoutNow } from "./transfer.js";
-import { becomeFollower } from "./transitions.js";
+import type { Core } from "./core.ts";
+import { campaign, isPromotable } from "./election.ts";
+import { leaveJointWhenDue } from "./proposal.ts";
+import { repeatTimeoutNow } from "./transfer.ts";
+import { becomeFollower } from "./transitions.ts";
 
 /** One heartbeat interval has passed. */
 export function tick(core: Core): void {

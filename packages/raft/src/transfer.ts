@@ -1,6 +1,6 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import { type Core, draft, send } from "./core.js";
-import { type Message, MessageType } from "./types.js";
+import { type Core, draft, send } from "./core.ts";
+import { type Message, MessageType } from "./types.ts";
 
 /**
  * Leader transfer (Raft thesis, section 3.10): the leader stops taking proposals, brings the target

@@ -1,7 +1,7 @@
 import { assert, hexId, type MemberId, type Term } from "@kvorum/base";
-import type { Core } from "./core.js";
-import { emptyBytes } from "./messages.js";
-import { EntryType } from "./types.js";
+import type { Core } from "./core.ts";
+import { emptyBytes } from "./messages.ts";
+import { EntryType } from "./types.ts";
 
 /**
  * ```

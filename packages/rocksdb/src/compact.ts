@@ -1,6 +1,6 @@
 import { BackendError, type CompactionRequest } from "@kvorum/backends/define";
-import type { Database } from "./database.js";
-import { countedSizeOf } from "./size.js";
+import type { Database } from "./database.ts";
+import { countedSizeOf } from "./size.ts";
 
 /** With a smaller unused fraction, a store on a nearly full disk is rewritten only on request. */
 const UNUSED_SHARE_MIN = 1 / 8;

@@ -3,9 +3,9 @@ import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPAIR_MEMBER } from "@kvorum/backends/define";
-import { refusePartial } from "./format/refuse-partial.js";
-import { checkMark, removeMark, writeMark } from "./recovery/closed-mark.js";
-import { forgetUnfinished } from "./recovery/forget-unfinished.js";
+import { refusePartial } from "./format/refuse-partial.ts";
+import { checkMark, removeMark, writeMark } from "./recovery/closed-mark.ts";
+import { forgetUnfinished } from "./recovery/forget-unfinished.ts";
 
 type Library = typeof import("@harperfast/rocksdb-js");
 

@@ -2,8 +2,8 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { DiskPace, HELD_BYTES_MIN, SYNC_STEP_BYTES } from "./disk-pace.js";
-import { isLinux, openFilesIn, PATIENCE, pathOf, spyOnHandles } from "./format/test-files.js";
+import { DiskPace, HELD_BYTES_MIN, SYNC_STEP_BYTES } from "./disk-pace.ts";
+import { isLinux, openFilesIn, PATIENCE, pathOf, spyOnHandles } from "./format/test-files.ts";
 
 describe.skipIf(!isLinux)("the pace of the disk", () => {
   let directory: string;

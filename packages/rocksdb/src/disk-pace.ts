@@ -1,7 +1,7 @@
 import { type FSWatcher, readdirSync, watch } from "node:fs";
 import { open, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { HeldFiles } from "./recovery/held-files.js";
+import { HeldFiles } from "./recovery/held-files.ts";
 
 /** A file is synced when it has grown by this much. */
 export const SYNC_STEP_BYTES = 2 * 1024 * 1024;

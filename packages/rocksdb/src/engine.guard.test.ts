@@ -16,11 +16,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BackendError } from "@kvorum/backends/define";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { compact } from "./compact.js";
-import { closeDatabase, openDatabase } from "./database.js";
-import { HELD_BYTES_MIN } from "./disk-pace.js";
-import { isLinux, openFilesIn, PATIENCE } from "./format/test-files.js";
-import { loadLibrary } from "./library.js";
+import { compact } from "./compact.ts";
+import { closeDatabase, openDatabase } from "./database.ts";
+import { HELD_BYTES_MIN } from "./disk-pace.ts";
+import { isLinux, openFilesIn, PATIENCE } from "./format/test-files.ts";
+import { loadLibrary } from "./library.ts";
 
 const built = fileURLToPath(new URL("../dist/engine.js", import.meta.url));
 

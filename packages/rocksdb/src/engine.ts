@@ -1,12 +1,12 @@
 import type { Readable, Transaction } from "@harperfast/rocksdb-js";
 import { BackendError, type Bucket, defineEngine } from "@kvorum/backends/define";
-import { compact } from "./compact.js";
-import { closeDatabase, type Database, openDatabase, openReadOnly } from "./database.js";
-import { DiskPace } from "./disk-pace.js";
-import { FileCheck } from "./format/file-check.js";
-import { type Scan, withPrefetch } from "./format/read-ahead.js";
-import { loadLibrary } from "./library.js";
-import { sizeOf } from "./size.js";
+import { compact } from "./compact.ts";
+import { closeDatabase, type Database, openDatabase, openReadOnly } from "./database.ts";
+import { DiskPace } from "./disk-pace.ts";
+import { FileCheck } from "./format/file-check.ts";
+import { type Scan, withPrefetch } from "./format/read-ahead.ts";
+import { loadLibrary } from "./library.ts";
+import { sizeOf } from "./size.ts";
 
 const library = loadLibrary();
 

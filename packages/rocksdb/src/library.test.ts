@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadFrom, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.js";
+import { loadFrom, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.ts";
 
 test("the version to install is that of package.json", () => {
   const { peerDependencies } = JSON.parse(

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Database } from "./database.js";
-import { sizeOf } from "./size.js";
+import type { Database } from "./database.ts";
+import { sizeOf } from "./size.ts";
 
 test("what deleted values occupy is estimated by their share, in whole bytes", () => {
   const key = {

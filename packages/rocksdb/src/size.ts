@@ -1,6 +1,6 @@
 import type { RocksDatabase } from "@harperfast/rocksdb-js";
 import type { BackendStat } from "@kvorum/backends/define";
-import type { Database } from "./database.js";
+import type { Database } from "./database.ts";
 
 /**
  * Tables, blob files and memtables. Files that only a scan still holds after a compaction are left

@@ -8,7 +8,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { reserveUrl } from "@kvorum/base/testing";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { startEmbedded } from "./embed.js";
+import { startEmbedded } from "./embed.ts";
 
 const directories: string[] = [];
 afterEach(() => {

@@ -2,24 +2,24 @@ import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
 import { mapStacks, nodeClock, useIoThreads } from "@kvorum/base/node";
-import type { EngineObjects } from "./process/serve/choose-engine.js";
-import { type EmbeddedServer, embeddedServerOf } from "./process/serve/embedded-server.js";
-import { REMOVED } from "./process/serve/start-member.js";
-import { type NodeOptions, startNode } from "./process/serve/start-node.js";
-import type { Config, TlsConfig } from "./shared/config/config.js";
-import type { FlagName } from "./shared/config/flags.js";
+import type { EngineObjects } from "./process/serve/choose-engine.ts";
+import { type EmbeddedServer, embeddedServerOf } from "./process/serve/embedded-server.ts";
+import { REMOVED } from "./process/serve/start-member.ts";
+import { type NodeOptions, startNode } from "./process/serve/start-node.ts";
+import type { Config, TlsConfig } from "./shared/config/config.ts";
+import type { FlagName } from "./shared/config/flags.ts";
 import {
   type ProgramOptions,
   readProgramOptions,
-} from "./shared/config/sources/program-options.js";
-import { createLogger } from "./shared/observe/logger.js";
+} from "./shared/config/sources/program-options.ts";
+import { createLogger } from "./shared/observe/logger.ts";
 
 export type {
   EmbeddedClientOptions,
   EmbeddedServer,
   Health,
-} from "./process/serve/embedded-server.js";
-export { StartError } from "./shared/start-error.js";
+} from "./process/serve/embedded-server.ts";
+export { StartError } from "./shared/start-error.ts";
 
 export interface EmbedOptions extends ProgramOptions {
   /**

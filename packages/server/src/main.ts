@@ -9,13 +9,13 @@ import {
   reportCrashesWithSourceLines,
   withManualPaths,
 } from "@kvorum/base/node";
-import { boundGarbage, collectSmallHeap } from "./process/executable/bound-garbage.js";
-import { leaveRemovedDirectory } from "./process/executable/leave-removed-directory.js";
-import { OperatorConsole } from "./process/executable/operator-console.js";
-import { prepareExit } from "./process/executable/prepare-exit.js";
-import { releaseWhenIdle, trimHeap } from "./process/executable/release-when-idle.js";
-import { type Notify, openServiceManager } from "./process/executable/service-manager.js";
-import { showAsEtcd } from "./process/executable/show-as-etcd.js";
+import { boundGarbage, collectSmallHeap } from "./process/executable/bound-garbage.ts";
+import { leaveRemovedDirectory } from "./process/executable/leave-removed-directory.ts";
+import { OperatorConsole } from "./process/executable/operator-console.ts";
+import { prepareExit } from "./process/executable/prepare-exit.ts";
+import { releaseWhenIdle, trimHeap } from "./process/executable/release-when-idle.ts";
+import { type Notify, openServiceManager } from "./process/executable/service-manager.ts";
+import { showAsEtcd } from "./process/executable/show-as-etcd.ts";
 import {
   explainFailedStart,
   explainFault,
@@ -23,20 +23,20 @@ import {
   explainRemoval,
   explainUnopenedLog,
   moduleStack,
-} from "./process/executable/start-failure.js";
-import { Stopper } from "./process/executable/stopper.js";
-import type { ConversionDisplay } from "./process/serve/convert-at-start.js";
-import { sharedMemoryBytes } from "./process/serve/memory-budgets.js";
-import { type NodeOptions, type StartedNode, startNode } from "./process/serve/start-node.js";
-import type { Config, LoggingConfig } from "./shared/config/config.js";
-import { detectDefaultHost } from "./shared/config/default-host.js";
-import { hideSecrets } from "./shared/config/hide-secrets.js";
-import { defaultLogging } from "./shared/config/log-config.js";
-import type { Notice } from "./shared/config/notice.js";
-import { type ParseResult, parseConfig } from "./shared/config/parse-config.js";
-import { createLogger, type NodeLogger } from "./shared/observe/logger.js";
-import { programName } from "./shared/observe/program-name.js";
-import { StartError } from "./shared/start-error.js";
+} from "./process/executable/start-failure.ts";
+import { Stopper } from "./process/executable/stopper.ts";
+import type { ConversionDisplay } from "./process/serve/convert-at-start.ts";
+import { sharedMemoryBytes } from "./process/serve/memory-budgets.ts";
+import { type NodeOptions, type StartedNode, startNode } from "./process/serve/start-node.ts";
+import type { Config, LoggingConfig } from "./shared/config/config.ts";
+import { detectDefaultHost } from "./shared/config/default-host.ts";
+import { hideSecrets } from "./shared/config/hide-secrets.ts";
+import { defaultLogging } from "./shared/config/log-config.ts";
+import type { Notice } from "./shared/config/notice.ts";
+import { type ParseResult, parseConfig } from "./shared/config/parse-config.ts";
+import { createLogger, type NodeLogger } from "./shared/observe/logger.ts";
+import { programName } from "./shared/observe/program-name.ts";
+import { StartError } from "./shared/start-error.ts";
 
 /**
  * The time that each report asks systemd for. The last one must cover the rest of the start. Source:
@@ -54,7 +54,7 @@ async function main(): Promise<void> {
   ignoreDebugSignal();
   reportCrashesWithSourceLines();
   if (process.argv[2] === "cluster") {
-    const { runLocalCluster } = await import("./process/executable/local-cluster/local-cluster.js");
+    const { runLocalCluster } = await import("./process/executable/local-cluster/local-cluster.ts");
     return runLocalCluster(process.argv.slice(3));
   }
   const parsed = parseConfig({

@@ -1,12 +1,12 @@
 import { render } from "preact";
-import { Session, type TabStorage } from "./api/session.js";
-import { clockUntil } from "./browser/browser-clock.js";
-import { restoreFocus } from "./browser/focus.js";
-import { ignoreRepeatedInput } from "./browser/repeated-input.js";
-import { tabStorage } from "./browser/tab-storage.js";
-import { followPlace } from "./place.js";
-import { Shell, ShellContext } from "./shell.js";
-import { WebConsole } from "./web-console.js";
+import { Session, type TabStorage } from "./api/session.ts";
+import { clockUntil } from "./browser/browser-clock.ts";
+import { restoreFocus } from "./browser/focus.ts";
+import { ignoreRepeatedInput } from "./browser/repeated-input.ts";
+import { tabStorage } from "./browser/tab-storage.ts";
+import { followPlace } from "./place.ts";
+import { Shell, ShellContext } from "./shell.ts";
+import { WebConsole } from "./web-console.tsx";
 
 const INPUT_EVENTS = ["pointerdown", "pointermove", "keydown", "input", "wheel"];
 

@@ -1,7 +1,7 @@
 import { type Signal, signal } from "@preact/signals";
-import type { Bytes } from "./api/bytes.js";
-import { bytesOfKeyText, keyText } from "./api/key-text.js";
-import type { Session } from "./api/session.js";
+import type { Bytes } from "./api/bytes.ts";
+import { bytesOfKeyText, keyText } from "./api/key-text.ts";
+import type { Session } from "./api/session.ts";
 
 export const SCREENS = [
   "keys",

@@ -2,21 +2,21 @@ import type { Clock } from "@kvorum/base";
 import { computed, type Signal, signal } from "@preact/signals";
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import { Access } from "./access/access.js";
-import { Diagnostics } from "./api/diagnostics.js";
-import { Gateway } from "./api/gateway.js";
-import { GuardedWrites } from "./api/guarded-writes.js";
-import type { Session } from "./api/session.js";
-import { Store } from "./api/store.js";
-import { UserActivity } from "./api/user-activity.js";
-import { MemberTasks } from "./cluster/member-tasks.js";
-import type { HostResponse } from "./host-api.js";
-import type { UnsavedEdit } from "./keys/drafts.js";
-import { KeysState } from "./keys/keys-state.js";
-import { hasLease } from "./leases/leases.js";
-import { LiveState } from "./live/live-state.js";
-import { fragmentOfPlace, type Place } from "./place.js";
-import { RevertState } from "./revert/revert-state.js";
+import { Access } from "./access/access.ts";
+import { Diagnostics } from "./api/diagnostics.ts";
+import { Gateway } from "./api/gateway.ts";
+import { GuardedWrites } from "./api/guarded-writes.ts";
+import type { Session } from "./api/session.ts";
+import { Store } from "./api/store.ts";
+import { UserActivity } from "./api/user-activity.ts";
+import { MemberTasks } from "./cluster/member-tasks.ts";
+import type { HostResponse } from "./host-api.ts";
+import type { UnsavedEdit } from "./keys/drafts.ts";
+import { KeysState } from "./keys/keys-state.ts";
+import { hasLease } from "./leases/leases.ts";
+import { LiveState } from "./live/live-state.ts";
+import { fragmentOfPlace, type Place } from "./place.ts";
+import { RevertState } from "./revert/revert-state.ts";
 
 /** All state of the web console. `main.tsx` builds one for each session. */
 export class Shell {

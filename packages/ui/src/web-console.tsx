@@ -1,24 +1,24 @@
 import { useSignal } from "@preact/signals";
 import { useCallback, useEffect } from "preact/hooks";
-import { SignIn } from "./access/sign-in.js";
-import { SignOutQuestion } from "./access/sign-out.js";
-import { UsersScreen } from "./access/users-screen.js";
-import { AlarmBanner } from "./cluster/alarms.js";
-import { ClusterScreen } from "./cluster/cluster-screen.js";
-import type { SummaryResponse } from "./host-api.js";
-import { KeysScreen } from "./keys/keys-screen.js";
-import { FailedWrites, UNSAVED, UnsavedMark } from "./keys/unsaved.js";
-import { LeasesScreen } from "./leases/leases-screen.js";
-import { LiveScreen } from "./live/live-screen.js";
-import { integerText } from "./parts/number-text.js";
-import type { Result } from "./parts/question.js";
-import { Time } from "./parts/time.js";
-import { usePolledResponse } from "./parts/use-response.js";
-import { fragmentOfPlace, type ScreenName } from "./place.js";
-import { RevertScreen } from "./revert/revert-screen.js";
-import { useShell } from "./shell.js";
-import { TrafficScreen } from "./traffic/traffic-screen.js";
-import { UsageScreen } from "./usage/usage-screen.js";
+import { SignIn } from "./access/sign-in.tsx";
+import { SignOutQuestion } from "./access/sign-out.tsx";
+import { UsersScreen } from "./access/users-screen.tsx";
+import { AlarmBanner } from "./cluster/alarms.tsx";
+import { ClusterScreen } from "./cluster/cluster-screen.tsx";
+import type { SummaryResponse } from "./host-api.ts";
+import { KeysScreen } from "./keys/keys-screen.tsx";
+import { FailedWrites, UNSAVED, UnsavedMark } from "./keys/unsaved.tsx";
+import { LeasesScreen } from "./leases/leases-screen.tsx";
+import { LiveScreen } from "./live/live-screen.tsx";
+import { integerText } from "./parts/number-text.ts";
+import type { Result } from "./parts/question.ts";
+import { Time } from "./parts/time.tsx";
+import { usePolledResponse } from "./parts/use-response.ts";
+import { fragmentOfPlace, type ScreenName } from "./place.ts";
+import { RevertScreen } from "./revert/revert-screen.tsx";
+import { useShell } from "./shell.ts";
+import { TrafficScreen } from "./traffic/traffic-screen.tsx";
+import { UsageScreen } from "./usage/usage-screen.tsx";
 
 const TITLES: Readonly<Record<ScreenName, string>> = {
   keys: "Keys",

@@ -3,11 +3,11 @@ import {
   checkLinearizability,
   type HistoryEntry,
   type RegisterOperation,
-} from "../../support/linearizability.js";
-import type { Machine } from "./machine.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import { textOf, type Watches } from "./watches.js";
-import type { World } from "./world.js";
+} from "../../support/linearizability.ts";
+import type { Machine } from "./machine.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import { textOf, type Watches } from "./watches.ts";
+import type { World } from "./world.ts";
 
 const kv = etcdserverpb.KVDefinition.methods;
 const { leaseGrant } = etcdserverpb.LeaseDefinition.methods;

@@ -2,17 +2,17 @@ import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
 import { type FileSystem, pause } from "@kvorum/base";
 import { MessageType } from "@kvorum/raft";
-import { readEngineFile } from "../../../packages/server/src/data-dir/engine-file.js";
-import { readReceivedMarks } from "../../../packages/server/src/data-dir/received-marks.js";
-import { hasWal } from "../../../packages/server/src/data-dir/wal/read-wal.js";
-import type { StoreCopy } from "../../support/simulated-engine.js";
-import { PATHS } from "../../support/simulated-member.js";
-import { putOf } from "./clients.js";
-import type { Faults } from "./faults.js";
-import type { Machine } from "./machine.js";
-import type { Repairs } from "./repairs.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import type { World } from "./world.js";
+import { readEngineFile } from "../../../packages/server/src/data-dir/engine-file.ts";
+import { readReceivedMarks } from "../../../packages/server/src/data-dir/received-marks.ts";
+import { hasWal } from "../../../packages/server/src/data-dir/wal/read-wal.ts";
+import type { StoreCopy } from "../../support/simulated-engine.ts";
+import { PATHS } from "../../support/simulated-member.ts";
+import { putOf } from "./clients.ts";
+import type { Faults } from "./faults.ts";
+import type { Machine } from "./machine.ts";
+import type { Repairs } from "./repairs.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import type { World } from "./world.ts";
 
 const { put } = etcdserverpb.KVDefinition.methods;
 

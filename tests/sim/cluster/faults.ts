@@ -1,8 +1,8 @@
 import { ApiError, etcdserverpb } from "@kvorum/api";
 import type { CrashMode } from "@kvorum/base";
-import type { Machine } from "./machine.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import type { World } from "./world.js";
+import type { Machine } from "./machine.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import type { World } from "./world.ts";
 
 const { memberAdd, memberRemove, memberPromote } = etcdserverpb.ClusterDefinition.methods;
 const { moveLeader } = etcdserverpb.MaintenanceDefinition.methods;

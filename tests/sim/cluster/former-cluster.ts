@@ -1,8 +1,8 @@
 import { ApiError, etcdserverpb } from "@kvorum/api";
-import { putOf } from "./clients.js";
-import type { Machine } from "./machine.js";
-import { SimulatedCluster } from "./simulated-cluster.js";
-import type { World } from "./world.js";
+import { putOf } from "./clients.ts";
+import type { Machine } from "./machine.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+import type { World } from "./world.ts";
 
 const { put } = etcdserverpb.KVDefinition.methods;
 const { memberAdd } = etcdserverpb.ClusterDefinition.methods;

@@ -1,10 +1,10 @@
 import { hexId, type MemberId } from "@kvorum/base";
 import { ConfChangeType, decodeConfChange, type Entry } from "@kvorum/raft";
-import type { Member } from "../../../packages/server/src/process/member/member.js";
-import { memberFromJson } from "../../../packages/server/src/shared/cluster/cluster-member.js";
-import type { Machine } from "./machine.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import type { World } from "./world.js";
+import type { Member } from "../../../packages/server/src/process/member/member.ts";
+import { memberFromJson } from "../../../packages/server/src/shared/cluster/cluster-member.ts";
+import type { Machine } from "./machine.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import type { World } from "./world.ts";
 
 /** Checks the rules of --join, by what it knows of the disks and of the operator's requests. */
 export class JoinRules {

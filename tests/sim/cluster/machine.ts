@@ -8,22 +8,22 @@ import {
   messageOf,
 } from "@kvorum/base";
 import type { Entry, Message } from "@kvorum/raft";
-import type { MemberOptions } from "../../../packages/server/src/boot/member-options.js";
-import type { MemberParts } from "../../../packages/server/src/boot/open-member.js";
+import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
+import type { MemberParts } from "../../../packages/server/src/boot/open-member.ts";
 import type {
   RepairHost,
   RunningRepair,
-} from "../../../packages/server/src/operations/repair/repair-and-reopen.js";
-import { RepairError } from "../../../packages/server/src/operations/repair/repair-error.js";
-import type { Member } from "../../../packages/server/src/process/member/member.js";
-import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.js";
-import { isCorruption } from "../../../packages/server/src/state-machine/store/is-corruption.js";
-import type { SimulatedStore } from "../../support/simulated-engine.js";
-import { SimulatedMember } from "../../support/simulated-member.js";
-import type { Network } from "./network.js";
-import { SimulatedPeerClient } from "./peer-client.js";
-import { SimulatedTransport } from "./transport.js";
-import type { World } from "./world.js";
+} from "../../../packages/server/src/operations/repair/repair-and-reopen.ts";
+import { RepairError } from "../../../packages/server/src/operations/repair/repair-error.ts";
+import type { Member } from "../../../packages/server/src/process/member/member.ts";
+import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.ts";
+import { isCorruption } from "../../../packages/server/src/state-machine/store/is-corruption.ts";
+import type { SimulatedStore } from "../../support/simulated-engine.ts";
+import { SimulatedMember } from "../../support/simulated-member.ts";
+import type { Network } from "./network.ts";
+import { SimulatedPeerClient } from "./peer-client.ts";
+import { SimulatedTransport } from "./transport.ts";
+import type { World } from "./world.ts";
 
 /** Why a new member may fail to join, if the others are unreachable or behind. It tries again. */
 const JOIN_REFUSALS =

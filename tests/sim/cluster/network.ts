@@ -1,10 +1,10 @@
 import type { IncomingMessage } from "node:http";
 import { type Clock, pause } from "@kvorum/base";
-import type { EmptyMember } from "../../../packages/server/src/replication/peer/http/handlers/join-handlers.js";
-import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/handlers/repair-handlers.js";
-import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/handlers/snapshot-body.js";
-import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
-import type { World } from "./world.js";
+import type { EmptyMember } from "../../../packages/server/src/replication/peer/http/handlers/join-handlers.ts";
+import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/handlers/repair-handlers.ts";
+import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/handlers/snapshot-body.ts";
+import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.ts";
+import type { World } from "./world.ts";
 
 /** TCP sends a lost SYN again after this time. Source: RFC 6298, the initial time-out. */
 const RETRANSMIT_MS = 1_000;

@@ -4,27 +4,27 @@ import type { Message } from "@kvorum/raft";
 import {
   decodeMessage,
   messageToBytes,
-} from "../../../packages/server/src/replication/peer/codec/message-codec.js";
+} from "../../../packages/server/src/replication/peer/codec/message-codec.ts";
 import {
   type DonorResponse,
   decodeDonorResponse,
   decodeRepairRequest,
   encodeRepairJson,
   type RepairRequest,
-} from "../../../packages/server/src/replication/peer/codec/repair-codec.js";
+} from "../../../packages/server/src/replication/peer/codec/repair-codec.ts";
 import {
   type DonationTarget,
   PeerClient,
   type RemoteCluster,
   type Target,
-} from "../../../packages/server/src/replication/peer/peer-client.js";
-import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.js";
-import type { PromoteResponse } from "../../../packages/server/src/replication/peer/peer-host.js";
-import type { StoreChunks } from "../../../packages/server/src/replication/peer/snapshot/post-store.js";
-import { etcdVersion } from "../../../packages/server/src/shared/config/version.js";
-import type { Dialing, Network } from "./network.js";
-import type { SimulatedTransport } from "./transport.js";
-import type { World } from "./world.js";
+} from "../../../packages/server/src/replication/peer/peer-client.ts";
+import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.ts";
+import type { PromoteResponse } from "../../../packages/server/src/replication/peer/peer-host.ts";
+import type { StoreChunks } from "../../../packages/server/src/replication/peer/snapshot/post-store.ts";
+import { etcdVersion } from "../../../packages/server/src/shared/config/version.ts";
+import type { Dialing, Network } from "./network.ts";
+import type { SimulatedTransport } from "./transport.ts";
+import type { World } from "./world.ts";
 
 interface Process extends Dialing {
   readonly isAlive: () => boolean;

@@ -1,9 +1,9 @@
 import { bytesToLatin1, hexId, type LogIndex, type MemberId, type Term } from "@kvorum/base";
 import { type Entry, type Message, MessageType } from "@kvorum/raft";
-import type { Member } from "../../../packages/server/src/process/member/member.js";
-import type { Machine } from "./machine.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import type { World } from "./world.js";
+import type { Member } from "../../../packages/server/src/process/member/member.ts";
+import type { Machine } from "./machine.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import type { World } from "./world.ts";
 
 /** What one member has told the others. */
 interface Promised {

@@ -1,12 +1,12 @@
 import { basename, join } from "node:path";
 import type { FileSystem, LogIndex } from "@kvorum/base";
-import { readValidSnapshots, readWal } from "../../../packages/server/src/data-dir/wal/read-wal.js";
-import { FOUNDING_TERM } from "../../../packages/server/src/data-dir/wal/records.js";
-import { repairLimits } from "../../../packages/server/src/operations/repair/limits.js";
-import { PATHS } from "../../support/simulated-member.js";
-import { type Machine, UNNAMED_STORE } from "./machine.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import type { World } from "./world.js";
+import { readValidSnapshots, readWal } from "../../../packages/server/src/data-dir/wal/read-wal.ts";
+import { FOUNDING_TERM } from "../../../packages/server/src/data-dir/wal/records.ts";
+import { repairLimits } from "../../../packages/server/src/operations/repair/limits.ts";
+import { PATHS } from "../../support/simulated-member.ts";
+import { type Machine, UNNAMED_STORE } from "./machine.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import type { World } from "./world.ts";
 
 /** Once all faults are undone, a member that has a donor must be repaired within this time. */
 const PATIENCE_MS = 40_000;

@@ -1,14 +1,14 @@
 import { ApiError, etcdserverpb } from "@kvorum/api";
-import { Clients } from "./clients.js";
-import { Faults } from "./faults.js";
-import { JoinRules } from "./join-rules.js";
-import type { Machine } from "./machine.js";
-import { Promises } from "./promises.js";
-import { Repairs } from "./repairs.js";
-import { converge, type SeedOptions, sizeOf, stuck } from "./run-seed.js";
-import { SimulatedCluster } from "./simulated-cluster.js";
-import { Watches } from "./watches.js";
-import { World } from "./world.js";
+import { Clients } from "./clients.ts";
+import { Faults } from "./faults.ts";
+import { JoinRules } from "./join-rules.ts";
+import type { Machine } from "./machine.ts";
+import { Promises } from "./promises.ts";
+import { Repairs } from "./repairs.ts";
+import { converge, type SeedOptions, sizeOf, stuck } from "./run-seed.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+import { Watches } from "./watches.ts";
+import { World } from "./world.ts";
 
 const { memberAdd, memberRemove, memberPromote } = etcdserverpb.ClusterDefinition.methods;
 

@@ -1,15 +1,15 @@
 import { ApiError, etcdserverpb } from "@kvorum/api";
-import { Clients } from "./clients.js";
-import { Damage } from "./damage.js";
-import { Faults } from "./faults.js";
-import { FormerCluster } from "./former-cluster.js";
-import type { Machine } from "./machine.js";
-import { Promises } from "./promises.js";
-import { Repairs } from "./repairs.js";
-import { SimulatedCluster } from "./simulated-cluster.js";
-import { Strangers } from "./strangers.js";
-import { Watches } from "./watches.js";
-import { World } from "./world.js";
+import { Clients } from "./clients.ts";
+import { Damage } from "./damage.ts";
+import { Faults } from "./faults.ts";
+import { FormerCluster } from "./former-cluster.ts";
+import type { Machine } from "./machine.ts";
+import { Promises } from "./promises.ts";
+import { Repairs } from "./repairs.ts";
+import { SimulatedCluster } from "./simulated-cluster.ts";
+import { Strangers } from "./strangers.ts";
+import { Watches } from "./watches.ts";
+import { World } from "./world.ts";
 
 const { hashKV } = etcdserverpb.MaintenanceDefinition.methods;
 

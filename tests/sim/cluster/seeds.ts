@@ -2,8 +2,8 @@ import { writeFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
 import { mvccLimits } from "@kvorum/mvcc";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { codecOf } from "../../../packages/backends/src/snapshot/recordstream/codings.js";
-import { runSeed, type SeedOptions, sizeOf } from "./run-seed.js";
+import { codecOf } from "../../../packages/backends/src/snapshot/recordstream/codings.ts";
+import { runSeed, type SeedOptions, sizeOf } from "./run-seed.ts";
 
 /** A change of the product changes what a seed does, so a rare path may take more seeds. */
 const SEARCHED_SEEDS_MAX = 100;

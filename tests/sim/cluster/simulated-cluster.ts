@@ -1,12 +1,12 @@
 import { EventEmitter } from "node:events";
 import { ApiError, type DecodableType } from "@kvorum/api";
-import type { Caller } from "../../../packages/server/src/api/rpc/concurrency/local-client.js";
-import type { MemberOptions } from "../../../packages/server/src/boot/member-options.js";
-import type { Member } from "../../../packages/server/src/process/member/member.js";
-import { Machine, type MachineEvents } from "./machine.js";
-import { Network } from "./network.js";
-import type { SimulatedTransport } from "./transport.js";
-import type { World } from "./world.js";
+import type { Caller } from "../../../packages/server/src/api/rpc/concurrency/local-client.ts";
+import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
+import type { Member } from "../../../packages/server/src/process/member/member.ts";
+import { Machine, type MachineEvents } from "./machine.ts";
+import { Network } from "./network.ts";
+import type { SimulatedTransport } from "./transport.ts";
+import type { World } from "./world.ts";
 
 const CALLER = { metadata: new Map(), peer: { address: "simulated" } } as unknown as Caller;
 

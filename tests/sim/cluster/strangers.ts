@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { ApiError, etcdserverpb } from "@kvorum/api";
 import { pause } from "@kvorum/base";
 import { MessageType } from "@kvorum/raft";
-import { readEngineFile } from "../../../packages/server/src/data-dir/engine-file.js";
-import { PATHS } from "../../support/simulated-member.js";
-import { putOf } from "./clients.js";
-import type { Faults } from "./faults.js";
-import type { FormerCluster } from "./former-cluster.js";
-import { Machine, type MachineEvents } from "./machine.js";
-import type { Repairs } from "./repairs.js";
-import type { SimulatedCluster } from "./simulated-cluster.js";
-import { MISAPPLIED_KEY } from "./watches.js";
-import type { World } from "./world.js";
+import { readEngineFile } from "../../../packages/server/src/data-dir/engine-file.ts";
+import { PATHS } from "../../support/simulated-member.ts";
+import { putOf } from "./clients.ts";
+import type { Faults } from "./faults.ts";
+import type { FormerCluster } from "./former-cluster.ts";
+import { Machine, type MachineEvents } from "./machine.ts";
+import type { Repairs } from "./repairs.ts";
+import type { SimulatedCluster } from "./simulated-cluster.ts";
+import { MISAPPLIED_KEY } from "./watches.ts";
+import type { World } from "./world.ts";
 
 const { put } = etcdserverpb.KVDefinition.methods;
 

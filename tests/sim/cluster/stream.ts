@@ -1,8 +1,8 @@
 import { type Message, MessageType } from "@kvorum/raft";
-import { messageToBytes } from "../../../packages/server/src/replication/peer/codec/message-codec.js";
-import { peerLimits } from "../../../packages/server/src/replication/peer/limits.js";
-import type { Network } from "./network.js";
-import type { World } from "./world.js";
+import { messageToBytes } from "../../../packages/server/src/replication/peer/codec/message-codec.ts";
+import { peerLimits } from "../../../packages/server/src/replication/peer/limits.ts";
+import type { Network } from "./network.ts";
+import type { World } from "./world.ts";
 
 export interface StreamEnds {
   /** Peer URLs. The reader has dialed. */

@@ -3,20 +3,20 @@ import { type Message, MessageType, messageName } from "@kvorum/raft";
 import {
   decodeMessage,
   messageToBytes,
-} from "../../../packages/server/src/replication/peer/codec/message-codec.js";
-import { peerLimits } from "../../../packages/server/src/replication/peer/limits.js";
-import type { PeerHost } from "../../../packages/server/src/replication/peer/peer-host.js";
-import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.js";
-import type { SnapshotContent } from "../../../packages/server/src/replication/peer/snapshot/send-snapshot.js";
-import type { SnapshotForm } from "../../../packages/server/src/replication/peer/snapshot/snapshot-form.js";
+} from "../../../packages/server/src/replication/peer/codec/message-codec.ts";
+import { peerLimits } from "../../../packages/server/src/replication/peer/limits.ts";
+import type { PeerHost } from "../../../packages/server/src/replication/peer/peer-host.ts";
+import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.ts";
+import type { SnapshotContent } from "../../../packages/server/src/replication/peer/snapshot/send-snapshot.ts";
+import type { SnapshotForm } from "../../../packages/server/src/replication/peer/snapshot/snapshot-form.ts";
 import {
   NumberedProposals,
   ProposalReceipts,
-} from "../../../packages/server/src/replication/peer/stream/numbered-proposals.js";
-import type { MemberTransport } from "../../../packages/server/src/replication/replication-options.js";
-import type { Network } from "./network.js";
-import { Stream } from "./stream.js";
-import type { World } from "./world.js";
+} from "../../../packages/server/src/replication/peer/stream/numbered-proposals.ts";
+import type { MemberTransport } from "../../../packages/server/src/replication/replication-options.ts";
+import type { Network } from "./network.ts";
+import { Stream } from "./stream.ts";
+import type { World } from "./world.ts";
 
 interface Options extends PeerTransportOptions {
   readonly onSend: (message: Message) => void;

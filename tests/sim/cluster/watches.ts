@@ -1,8 +1,8 @@
 import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import type { WatchStream } from "@kvorum/mvcc";
-import type { Member } from "../../../packages/server/src/process/member/member.js";
-import type { Machine } from "./machine.js";
-import type { World } from "./world.js";
+import type { Member } from "../../../packages/server/src/process/member/member.ts";
+import type { Machine } from "./machine.ts";
+import type { World } from "./world.ts";
 
 /** An event of the store; a deletion has no value. */
 export interface Change {

@@ -1,21 +1,21 @@
 // docs/reference/flags.md, from the tables behind each program's command line.
 import { goDuration } from "@kvorum/base";
-import { FLAGS as BENCH_FLAGS, VERBS } from "../../../bench/src/commands/command-line/flags.js";
-import { helpText as benchHelp } from "../../../bench/src/commands/command-line/program.js";
-import type { Flags, FlagValue, Flag as ToolFlag } from "../../../packages/ctl/src/cli/flags.js";
-import type { Tool } from "../../../packages/ctl/src/cli/program.js";
-import { isGroup, type Verb } from "../../../packages/ctl/src/cli/verb.js";
-import { kvorumctl } from "../../../packages/ctl/src/ctl/kvorumctl-tool.js";
-import { kvorumutl } from "../../../packages/ctl/src/utl/kvorumutl-tool.js";
-import { gates } from "../../../packages/server/src/shared/config/feature-gates.js";
-import { type Flag, flags } from "../../../packages/server/src/shared/config/flags.js";
-import { flagHelp, SECTIONS } from "../../../packages/server/src/shared/config/help.js";
+import { FLAGS as BENCH_FLAGS, VERBS } from "../../../bench/src/commands/command-line/flags.ts";
+import { helpText as benchHelp } from "../../../bench/src/commands/command-line/program.ts";
+import type { Flags, FlagValue, Flag as ToolFlag } from "../../../packages/ctl/src/cli/flags.ts";
+import type { Tool } from "../../../packages/ctl/src/cli/program.ts";
+import { isGroup, type Verb } from "../../../packages/ctl/src/cli/verb.ts";
+import { kvorumctl } from "../../../packages/ctl/src/ctl/kvorumctl-tool.ts";
+import { kvorumutl } from "../../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { gates } from "../../../packages/server/src/shared/config/feature-gates.ts";
+import { type Flag, flags } from "../../../packages/server/src/shared/config/flags.ts";
+import { flagHelp, SECTIONS } from "../../../packages/server/src/shared/config/help.ts";
 import {
   type LegacyFlag,
   legacyFlags,
-} from "../../../packages/server/src/shared/config/legacy/legacy-flags.js";
-import { environmentNames } from "../../../packages/server/src/shared/config/sources/environment.js";
-import { code, codeBlock, page, prose, table } from "./markdown.js";
+} from "../../../packages/server/src/shared/config/legacy/legacy-flags.ts";
+import { environmentNames } from "../../../packages/server/src/shared/config/sources/environment.ts";
+import { code, codeBlock, page, prose, table } from "./markdown.ts";
 
 const TOOLS: readonly Tool<unknown>[] = [kvorumctl, kvorumutl];
 

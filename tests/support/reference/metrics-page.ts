@@ -1,10 +1,10 @@
 // docs/reference/metrics.md, from what the server's own metrics render.
 import { nodeClock } from "@kvorum/base/node";
-import { backupFamilies } from "../../../packages/server/src/operations/backup/node-backup.js";
-import { withDefaultGates } from "../../../packages/server/src/shared/config/feature-gates.js";
-import { createMetrics } from "../../../packages/server/src/shared/observe/metrics.js";
-import type { NodeStats } from "../../../packages/server/src/shared/observe/node-stats.js";
-import { code, page, prose, table } from "./markdown.js";
+import { backupFamilies } from "../../../packages/server/src/operations/backup/node-backup.ts";
+import { withDefaultGates } from "../../../packages/server/src/shared/config/feature-gates.ts";
+import { createMetrics } from "../../../packages/server/src/shared/observe/metrics.ts";
+import type { NodeStats } from "../../../packages/server/src/shared/observe/node-stats.ts";
+import { code, page, prose, table } from "./markdown.ts";
 
 export interface ScrapedMetric {
   readonly name: string;

@@ -1,6 +1,6 @@
 import { withManualPaths } from "@kvorum/base/node";
 import { CommanderError } from "commander";
-import { BenchError } from "../../bench-error.js";
+import { BenchError } from "../../bench-error.ts";
 import {
   entryFor,
   FLAGS,
@@ -10,10 +10,10 @@ import {
   VARIANTS,
   VERBS,
   type Verb,
-} from "./flags.js";
-import { createProgram } from "./program.js";
-import { programName } from "./program-name.js";
-import { warn } from "./warn.js";
+} from "./flags.ts";
+import { createProgram } from "./program.ts";
+import { programName } from "./program-name.ts";
+import { warn } from "./warn.ts";
 
 export interface CommandLine {
   readonly verb: Verb;

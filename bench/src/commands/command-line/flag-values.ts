@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/backends";
-import { BenchError } from "../../bench-error.js";
-import type { SettingPosition } from "../../compare/run-record.js";
-import { findEtcds, kvorumTarget, type Target } from "../../compare/servers/target.js";
-import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../../load/load-options.js";
-import type { Flags } from "./flags.js";
-import { warn } from "./warn.js";
+import { BenchError } from "../../bench-error.ts";
+import type { SettingPosition } from "../../compare/run-record.ts";
+import { findEtcds, kvorumTarget, type Target } from "../../compare/servers/target.ts";
+import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../../load/load-options.ts";
+import type { Flags } from "./flags.ts";
+import { warn } from "./warn.ts";
 
 /**
  * The servers that the flags name, the reference first: etcd, or else the first engine.

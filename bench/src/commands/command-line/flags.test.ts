@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { BenchError } from "../../bench-error.js";
-import { parseMembers, settingsOf } from "../../compare/settings.js";
-import { findWorkloads } from "../../workloads/catalogue.js";
-import { parseCommandLine } from "./command-line.js";
-import { loadOptions, roundsOf, targetsOf } from "./flag-values.js";
-import { VERBS } from "./flags.js";
-import { helpText } from "./program.js";
-import { programName } from "./program-name.js";
+import { BenchError } from "../../bench-error.ts";
+import { parseMembers, settingsOf } from "../../compare/settings.ts";
+import { findWorkloads } from "../../workloads/catalogue.ts";
+import { parseCommandLine } from "./command-line.ts";
+import { loadOptions, roundsOf, targetsOf } from "./flag-values.ts";
+import { VERBS } from "./flags.ts";
+import { helpText } from "./program.ts";
+import { programName } from "./program-name.ts";
 
 function faultOf(what: () => unknown): string {
   try {

@@ -1,7 +1,7 @@
 import { ENGINE_NAMES } from "@kvorum/backends";
-import { PREFERENCES } from "../../advise/measures.js";
-import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../../large/phases.js";
-import { DEFAULT_LOAD } from "../../load/load-options.js";
+import { PREFERENCES } from "../../advise/measures.ts";
+import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../../large/phases.ts";
+import { DEFAULT_LOAD } from "../../load/load-options.ts";
 
 /**
  * Every flag of the bench, with its commands, its help and its defaults. `program.ts` gives this

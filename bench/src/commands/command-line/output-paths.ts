@@ -1,8 +1,8 @@
 import { accessSync, constants, existsSync, mkdirSync, statSync } from "node:fs";
 import { dirname, resolve, sep } from "node:path";
 import { messageOf } from "@kvorum/base";
-import { BenchError } from "../../bench-error.js";
-import type { Flags } from "./flags.js";
+import { BenchError } from "../../bench-error.ts";
+import type { Flags } from "./flags.ts";
 
 /** Call it before measuring, so that a wrong path costs no run. @throws BenchError "USAGE" */
 export function checkPaths(flags: Flags): void {

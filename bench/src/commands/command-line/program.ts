@@ -1,11 +1,11 @@
 import { thisBuild } from "@kvorum/base/node";
 import { Command, Option } from "commander";
-import { clientPhases } from "../../kubernetes/phases.js";
-import { PROFILES } from "../../kubernetes/profile.js";
-import { WORKLOADS } from "../../workloads/catalogue.js";
-import type { Workload } from "../../workloads/workload.js";
-import { entryFor, type Flag, SECTIONS, VARIANTS, VERBS, type Verb } from "./flags.js";
-import { programName } from "./program-name.js";
+import { clientPhases } from "../../kubernetes/phases.ts";
+import { PROFILES } from "../../kubernetes/profile.ts";
+import { WORKLOADS } from "../../workloads/catalogue.ts";
+import type { Workload } from "../../workloads/workload.ts";
+import { entryFor, type Flag, SECTIONS, VARIANTS, VERBS, type Verb } from "./flags.ts";
+import { programName } from "./program-name.ts";
 
 interface Text {
   readonly summary: string;

@@ -1,11 +1,11 @@
-import { BenchError } from "../../bench-error.js";
-import type { Comparison } from "../../compare/run-record.js";
-import { baselineOf } from "../../report/baseline.js";
-import { roundsRun } from "../../report/conditions.js";
-import { words } from "../../report/html/words.js";
-import { readReport } from "../../report/read-report.js";
-import { numberOf } from "../command-line/flag-values.js";
-import type { Flags } from "../command-line/flags.js";
+import { BenchError } from "../../bench-error.ts";
+import type { Comparison } from "../../compare/run-record.ts";
+import { baselineOf } from "../../report/baseline.ts";
+import { roundsRun } from "../../report/conditions.ts";
+import { words } from "../../report/html/words.ts";
+import { readReport } from "../../report/read-report.ts";
+import { numberOf } from "../command-line/flag-values.ts";
+import type { Flags } from "../command-line/flags.ts";
 
 /** What is known of a report before anything is measured. */
 interface Outline extends Pick<Comparison, "kind" | "options"> {

@@ -1,6 +1,6 @@
 import { nodeClock } from "@kvorum/base/node";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { catchInterruption } from "./interruption.js";
+import { catchInterruption } from "./interruption.ts";
 
 it("takes a signal that is passed on for the same, and a later one for the second", () => {
   const exit = vi.spyOn(process, "exit").mockImplementation(() => undefined as never);

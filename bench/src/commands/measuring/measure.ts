@@ -1,15 +1,15 @@
-import type { ComparisonOptions } from "../../compare/comparison-session.js";
-import { describeOptions } from "../../compare/describe.js";
-import { runComparison } from "../../compare/run-comparison.js";
-import { failsGate } from "../../report/baseline.js";
-import { faultsOf } from "../../report/conditions.js";
-import type { ReportKind } from "../../report/kinds.js";
-import type { CommandLine } from "../command-line/command-line.js";
-import { roundsOf } from "../command-line/flag-values.js";
-import { baselineFor } from "./baseline.js";
-import { catchInterruption } from "./interruption.js";
-import { createProgress } from "./progress.js";
-import { publish } from "./publish.js";
+import type { ComparisonOptions } from "../../compare/comparison-session.ts";
+import { describeOptions } from "../../compare/describe.ts";
+import { runComparison } from "../../compare/run-comparison.ts";
+import { failsGate } from "../../report/baseline.ts";
+import { faultsOf } from "../../report/conditions.ts";
+import type { ReportKind } from "../../report/kinds.ts";
+import type { CommandLine } from "../command-line/command-line.ts";
+import { roundsOf } from "../command-line/flag-values.ts";
+import { baselineFor } from "./baseline.ts";
+import { catchInterruption } from "./interruption.ts";
+import { createProgress } from "./progress.ts";
+import { publish } from "./publish.ts";
 
 /** What a command measures. The rest of the options follows from its command line. */
 export interface Plan extends Partial<ComparisonOptions> {

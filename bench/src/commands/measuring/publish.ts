@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
-import type { Comparison } from "../../compare/run-record.js";
-import { renderCsv } from "../../report/csv.js";
-import { renderFullMarkdown, renderHtml, renderText } from "../../report/render.js";
-import type { Flags } from "../command-line/flags.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { renderCsv } from "../../report/csv.ts";
+import { renderFullMarkdown, renderHtml, renderText } from "../../report/render.ts";
+import type { Flags } from "../command-line/flags.ts";
 
 const FORMATS = {
   json: (report: Comparison) => JSON.stringify(report),

@@ -1,7 +1,7 @@
 import { freeBytesAt } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { formatBytes } from "../../report/format.js";
-import type { OpenEnded } from "../command-line/flag-values.js";
+import { BenchError } from "../../bench-error.ts";
+import { formatBytes } from "../../report/format.ts";
+import type { OpenEnded } from "../command-line/flag-values.ts";
 
 /** What a run's puts add to WAL and engine at most. Source: 150 MB/s on two cores, doubled. */
 const WRITE_BYTES_PER_SECOND_MAX = 300e6;

@@ -1,10 +1,10 @@
 import { totalmem } from "node:os";
 import { freeBytesAt } from "@kvorum/base/node";
-import type { Setting } from "../../compare/settings.js";
-import { formatBytes } from "../../report/format.js";
-import type { OpenEnded } from "../command-line/flag-values.js";
-import { warn } from "../command-line/warn.js";
-import { memberBytesOf } from "./disk-space.js";
+import type { Setting } from "../../compare/settings.ts";
+import { formatBytes } from "../../report/format.ts";
+import type { OpenEnded } from "../command-line/flag-values.ts";
+import { warn } from "../command-line/warn.ts";
+import { memberBytesOf } from "./disk-space.ts";
 
 /** A member's memory beside the page cache. Source: docs/choosing-an-engine.md. */
 const MEMORY = { bytes: 500 * 2 ** 20, bytesPerKey: 160 };

@@ -1,15 +1,15 @@
 import { existsSync } from "node:fs";
-import { BenchError } from "../../bench-error.js";
-import type { Target } from "../../compare/servers/target.js";
-import { SAMPLES_MIN } from "../../load/latency-histogram.js";
-import type { ChangeLog } from "../../replay/change-log.js";
-import { RECORDED_METRICS } from "../../replay/recording.js";
-import { planReplay, type ReplayPlan } from "../../replay/replay-plan.js";
-import { readTraffic } from "../../replay/traffic.js";
-import type { CommandLine } from "../command-line/command-line.js";
-import { numberOf, readFileOf } from "../command-line/flag-values.js";
-import type { Flags } from "../command-line/flags.js";
-import { warn } from "../command-line/warn.js";
+import { BenchError } from "../../bench-error.ts";
+import type { Target } from "../../compare/servers/target.ts";
+import { SAMPLES_MIN } from "../../load/latency-histogram.ts";
+import type { ChangeLog } from "../../replay/change-log.ts";
+import { RECORDED_METRICS } from "../../replay/recording.ts";
+import { planReplay, type ReplayPlan } from "../../replay/replay-plan.ts";
+import { readTraffic } from "../../replay/traffic.ts";
+import type { CommandLine } from "../command-line/command-line.ts";
+import { numberOf, readFileOf } from "../command-line/flag-values.ts";
+import type { Flags } from "../command-line/flags.ts";
+import { warn } from "../command-line/warn.ts";
 
 /** What the commands that restore a snapshot share. */
 

@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { etcdserverpb } from "@kvorum/api";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { startServer } from "../../compare/servers/server-process.js";
-import { kvorumTarget } from "../../compare/servers/target.js";
-import { callOnce } from "../../load/call-once.js";
-import { connectAll } from "../../load/connect-all.js";
-import { DEFAULT_LOAD } from "../../load/load-options.js";
-import { readReport } from "../../report/read-report.js";
-import { RpcClient } from "../../workloads/rpc-client.js";
-import { runCommand } from "../run-command.js";
+import { startServer } from "../../compare/servers/server-process.ts";
+import { kvorumTarget } from "../../compare/servers/target.ts";
+import { callOnce } from "../../load/call-once.ts";
+import { connectAll } from "../../load/connect-all.ts";
+import { DEFAULT_LOAD } from "../../load/load-options.ts";
+import { readReport } from "../../report/read-report.ts";
+import { RpcClient } from "../../workloads/rpc-client.ts";
+import { runCommand } from "../run-command.ts";
 
 async function start(env = {}) {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));

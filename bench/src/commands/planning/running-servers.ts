@@ -1,10 +1,10 @@
 import { decodePem } from "@kvorum/base";
-import { BenchError } from "../../bench-error.js";
-import { type Endpoint, findEndpoint } from "../../compare/servers/endpoint.js";
-import type { User } from "../../load/load-options.js";
-import type { TlsOptions } from "../../wire/transport.js";
-import { numbered, readFileOf } from "../command-line/flag-values.js";
-import type { Flags } from "../command-line/flags.js";
+import { BenchError } from "../../bench-error.ts";
+import { type Endpoint, findEndpoint } from "../../compare/servers/endpoint.ts";
+import type { User } from "../../load/load-options.ts";
+import type { TlsOptions } from "../../wire/transport.ts";
+import { numbered, readFileOf } from "../command-line/flag-values.ts";
+import type { Flags } from "../command-line/flags.ts";
 
 const ADDRESS = /^(?:(https?):\/\/)?((?:\[[\da-f:.]+\]|[\w.-]+):(\d+))\/?$/i;
 

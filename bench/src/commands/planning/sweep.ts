@@ -1,12 +1,12 @@
-import { BenchError } from "../../bench-error.js";
-import type { Setting } from "../../compare/settings.js";
-import type { CommandLine } from "../command-line/command-line.js";
+import { BenchError } from "../../bench-error.ts";
+import type { Setting } from "../../compare/settings.ts";
+import type { CommandLine } from "../command-line/command-line.ts";
 import {
   LOAD_FLAGS,
   loadOptions,
   type OpenEnded,
   parseNumber,
-} from "../command-line/flag-values.js";
+} from "../command-line/flag-values.ts";
 
 /** One of the loads that a command line asks for. */
 export interface SweepPoint {

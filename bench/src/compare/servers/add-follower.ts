@@ -1,14 +1,14 @@
 import { rm } from "node:fs/promises";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { ClientConnection } from "../../wire/connection.js";
-import { RpcClient } from "../../workloads/rpc-client.js";
-import type { Follower } from "../../workloads/workload.js";
-import { processUsage } from "../usage/process-usage.js";
-import { copyStore } from "./copy-store.js";
-import { freePorts, whilePortsAreTaken } from "./free-ports.js";
-import type { Host } from "./host.js";
-import { startServer, urlOf } from "./server-process.js";
+import { BenchError } from "../../bench-error.ts";
+import { ClientConnection } from "../../wire/connection.ts";
+import { RpcClient } from "../../workloads/rpc-client.ts";
+import type { Follower } from "../../workloads/workload.ts";
+import { processUsage } from "../usage/process-usage.ts";
+import { copyStore } from "./copy-store.ts";
+import { freePorts, whilePortsAreTaken } from "./free-ports.ts";
+import type { Host } from "./host.ts";
+import { startServer, urlOf } from "./server-process.ts";
 
 /** For how long a running learner may be refused its promotion, and how often it is asked for. */
 const PROMOTED_WITHIN_MS = 60_000;

@@ -1,10 +1,10 @@
-import { BenchError } from "../../bench-error.js";
-import type { User } from "../../load/load-options.js";
-import { readMetrics } from "../../load/server-metrics.js";
-import type { TlsOptions } from "../../wire/transport.js";
-import { withClient } from "../../workloads/rpc-client.js";
-import type { ProcessUsage } from "../usage/process-usage.js";
-import { runningTarget, type Target } from "./target.js";
+import { BenchError } from "../../bench-error.ts";
+import type { User } from "../../load/load-options.ts";
+import { readMetrics } from "../../load/server-metrics.ts";
+import type { TlsOptions } from "../../wire/transport.ts";
+import { withClient } from "../../workloads/rpc-client.ts";
+import type { ProcessUsage } from "../usage/process-usage.ts";
+import { runningTarget, type Target } from "./target.ts";
 
 /** A cluster that somebody else runs. */
 export interface Endpoint {

@@ -1,6 +1,6 @@
 import { createServer, type Server } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
+import { BenchError } from "../../bench-error.ts";
 
 /** `count` ports of loopback that are free now; all held until the last is chosen, so they differ. */
 export async function freePorts(count: number): Promise<number[]> {

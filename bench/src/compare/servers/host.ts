@@ -2,20 +2,20 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { type Proxies, startProxies } from "../../distance/start-proxies.js";
-import { ClientConnection } from "../../wire/connection.js";
-import { RpcClient } from "../../workloads/rpc-client.js";
-import type { MemoryWatch } from "../usage/memory-watch.js";
-import { freePorts, whilePortsAreTaken } from "./free-ports.js";
-import type { Identity } from "./identity.js";
+import { BenchError } from "../../bench-error.ts";
+import { type Proxies, startProxies } from "../../distance/start-proxies.ts";
+import { ClientConnection } from "../../wire/connection.ts";
+import { RpcClient } from "../../workloads/rpc-client.ts";
+import type { MemoryWatch } from "../usage/memory-watch.ts";
+import { freePorts, whilePortsAreTaken } from "./free-ports.ts";
+import type { Identity } from "./identity.ts";
 import {
   type ServerProcess,
   type Snapshot,
   type StartOptions,
   startServer,
-} from "./server-process.js";
-import { type Target, uncachedArgs } from "./target.js";
+} from "./server-process.ts";
+import { type Target, uncachedArgs } from "./target.ts";
 
 /** How every server of a comparison is started. */
 export interface HostOptions {

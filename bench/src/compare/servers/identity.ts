@@ -2,7 +2,7 @@ import { KeyObject, webcrypto } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
-import type { TlsOptions } from "../../wire/transport.js";
+import type { TlsOptions } from "../../wire/transport.ts";
 
 /** How the servers of one comparison prove who they are, and how the load generator checks it. */
 export interface Identity {

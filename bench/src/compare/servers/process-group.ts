@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { nodeClock } from "@kvorum/base/node";
-import { hasRunningThread } from "../usage/process-usage.js";
+import { hasRunningThread } from "../usage/process-usage.ts";
 
 /** Kills the group in `$0` if its input ends without a line, which means that the bench has died. */
 const WATCHDOG = 'read -r line || kill -s KILL -- "-$0"';

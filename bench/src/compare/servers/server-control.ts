@@ -1,11 +1,11 @@
 import { existsSync, rmSync } from "node:fs";
-import { BenchError } from "../../bench-error.js";
-import type { RestoredServer, ServerControl, StartCost } from "../../workloads/workload.js";
-import { processUsage } from "../usage/process-usage.js";
-import { addFollower } from "./add-follower.js";
-import { whilePortsAreTaken } from "./free-ports.js";
-import { type Host, startMembers } from "./host.js";
-import { type ServerProcess, startServer } from "./server-process.js";
+import { BenchError } from "../../bench-error.ts";
+import type { RestoredServer, ServerControl, StartCost } from "../../workloads/workload.ts";
+import { processUsage } from "../usage/process-usage.ts";
+import { addFollower } from "./add-follower.ts";
+import { whilePortsAreTaken } from "./free-ports.ts";
+import { type Host, startMembers } from "./host.ts";
+import { type ServerProcess, startServer } from "./server-process.ts";
 
 /**
  * What a workload may do to `host` beyond requests. A restart replaces all its processes, and

@@ -3,10 +3,10 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "./free-ports.js";
-import { startMembers } from "./host.js";
-import { startServer } from "./server-process.js";
-import { kvorumTarget } from "./target.js";
+import { freePorts } from "./free-ports.ts";
+import { startMembers } from "./host.ts";
+import { startServer } from "./server-process.ts";
+import { kvorumTarget } from "./target.ts";
 
 const TAKEN = /EADDRINUSE|address already in use/i;
 

@@ -1,14 +1,14 @@
 import type { ChildProcess } from "node:child_process";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { ClientConnection } from "../../wire/connection.js";
-import { RpcClient } from "../../workloads/rpc-client.js";
-import type { MemoryWatch } from "../usage/memory-watch.js";
-import { freePorts } from "./free-ports.js";
-import type { Identity } from "./identity.js";
-import { signalGroup, spawnGroup, suspendGroup } from "./process-group.js";
-import { withoutPlaces } from "./server-settings.js";
-import type { Target } from "./target.js";
+import { BenchError } from "../../bench-error.ts";
+import { ClientConnection } from "../../wire/connection.ts";
+import { RpcClient } from "../../workloads/rpc-client.ts";
+import type { MemoryWatch } from "../usage/memory-watch.ts";
+import { freePorts } from "./free-ports.ts";
+import type { Identity } from "./identity.ts";
+import { signalGroup, spawnGroup, suspendGroup } from "./process-group.ts";
+import { withoutPlaces } from "./server-settings.ts";
+import type { Target } from "./target.ts";
 
 /** Milliseconds until a started server must have responded; a store of 20 GB takes its time. */
 const READY_WITHIN_MS = 600_000;

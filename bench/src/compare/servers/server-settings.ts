@@ -1,4 +1,4 @@
-import { BenchError } from "../../bench-error.js";
+import { BenchError } from "../../bench-error.ts";
 
 /** Variables that name a member's files, addresses and cluster. */
 const PLACES = /^(ETCD|KVORUM)_(NAME$|INITIAL_CLUSTER|DISCOVERY|LOG_OUTPUTS|.*_(FILE|DIR|URLS)$)/;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { findEtcds, kvorumTarget } from "./target.js";
+import { findEtcds, kvorumTarget } from "./target.ts";
 
 it("calls several etcds by their versions, and holds the others against the first", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-target-"));

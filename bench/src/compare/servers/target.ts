@@ -4,9 +4,9 @@ import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
-import { BenchError } from "../../bench-error.js";
-import type { SettingPosition } from "../run-record.js";
-import { shownSetting, splitContender } from "./server-settings.js";
+import { BenchError } from "../../bench-error.ts";
+import type { SettingPosition } from "../run-record.ts";
+import { shownSetting, splitContender } from "./server-settings.ts";
 
 /** A server that a comparison starts: what to run, and what it is called in the report. */
 export interface Target {

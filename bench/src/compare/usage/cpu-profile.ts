@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { BenchError } from "../../bench-error.js";
-import { httpGet } from "../../load/server-metrics.js";
-import type { Host } from "../servers/host.js";
-import type { Target } from "../servers/target.js";
+import { BenchError } from "../../bench-error.ts";
+import { httpGet } from "../../load/server-metrics.ts";
+import type { Host } from "../servers/host.ts";
+import type { Target } from "../servers/target.ts";
 
 /** Makes the directory for the profiles of one server under one workload. */
 export function profileDirectory(parent: string, target: Target, row: string): string {

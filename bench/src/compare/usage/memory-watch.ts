@@ -1,5 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
-import { anonymousBytes } from "./process-usage.js";
+import { anonymousBytes } from "./process-usage.ts";
 
 /** Between two looks at a process, which cost some 20 us each. */
 const INTERVAL_MS = 50;

@@ -13,7 +13,7 @@ import {
 import { devNull, tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { directoryBytes, processUsage, usedBetween } from "./process-usage.js";
+import { directoryBytes, processUsage, usedBetween } from "./process-usage.ts";
 
 test("pages that are written anew count as what they are", ({ skip }) => {
   skip(!existsSync("/proc/self/io"), "this system does not count what a process writes");

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { nodeClock } from "@kvorum/base/node";
-import type { YieldTurn } from "../../load/sliced-load.js";
-import { TICKS_PER_SECOND } from "./process-usage.js";
+import type { YieldTurn } from "../../load/sliced-load.ts";
+import { TICKS_PER_SECOND } from "./process-usage.ts";
 
 /** What passed during a server's own turns. */
 interface Reading {

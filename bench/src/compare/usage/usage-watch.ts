@@ -1,5 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { ProcessUsage } from "./process-usage.js";
+import type { ProcessUsage } from "./process-usage.ts";
 
 /** What a server used at one time of a run. */
 export interface UsagePoint {

@@ -1,4 +1,4 @@
-import { formatBytes, formatLatency } from "../format.js";
+import { formatBytes, formatLatency } from "../format.ts";
 
 /** One axis of a plot. */
 export interface Axis {

@@ -1,7 +1,7 @@
-import type { Comparison } from "../../compare/run-record.js";
-import { ratioNote } from "../conditions.js";
-import { type FigureCell, type FigureLine, notMeasuredNote } from "../figure-cells.js";
-import { escapeHtml, formatFinding, shortName } from "../format.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { ratioNote } from "../conditions.ts";
+import { type FigureCell, type FigureLine, notMeasuredNote } from "../figure-cells.ts";
+import { escapeHtml, formatFinding, shortName } from "../format.ts";
 
 /** A row a figure, a column a server, under a note that says how to read it. */
 export function figureTable(report: Comparison, lines: readonly FigureLine[], note = ""): string {

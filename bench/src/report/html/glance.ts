@@ -1,12 +1,12 @@
-import type { Comparison, ReportedWorkload } from "../../compare/run-record.js";
-import { ratioNote } from "../conditions.js";
-import { figureLine } from "../figure-cells.js";
-import { escapeHtml, formatPercent, formatRate } from "../format.js";
-import { BARE_RATE } from "../quantities.js";
-import { failuresOf, summarize } from "../summary.js";
-import { columnHead, MARKS_NOTE, markedCell, table, tableRow } from "./figure-table.js";
-import { familiesOf, type Part } from "./parts.js";
-import { anchorOf } from "./words.js";
+import type { Comparison, ReportedWorkload } from "../../compare/run-record.ts";
+import { ratioNote } from "../conditions.ts";
+import { figureLine } from "../figure-cells.ts";
+import { escapeHtml, formatPercent, formatRate } from "../format.ts";
+import { BARE_RATE } from "../quantities.ts";
+import { failuresOf, summarize } from "../summary.ts";
+import { columnHead, MARKS_NOTE, markedCell, table, tableRow } from "./figure-table.ts";
+import { familiesOf, type Part } from "./parts.ts";
+import { anchorOf } from "./words.ts";
 
 /** Every workload against every target: the rate, its ratio, and the best server. */
 export function glance(comparison: Comparison): Part {

@@ -1,9 +1,9 @@
-import type { Comparison } from "../../compare/run-record.js";
-import { faultsOf, isRunning, nameWithVersion, roundsRun, warningsOf } from "../conditions.js";
-import { escapeHtml, formatList } from "../format.js";
-import type { Method } from "../kind.js";
-import type { Part } from "./parts.js";
-import { words } from "./words.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { faultsOf, isRunning, nameWithVersion, roundsRun, warningsOf } from "../conditions.ts";
+import { escapeHtml, formatList } from "../format.ts";
+import type { Method } from "../kind.ts";
+import type { Part } from "./parts.ts";
+import { words } from "./words.ts";
 
 /** Who is compared, when, on what, and how to read it. */
 export function introduction(comparison: Comparison, method: Partial<Method> = {}): string {

@@ -1,4 +1,4 @@
-import type { Comparison, ReportedWorkload } from "../../compare/run-record.js";
+import type { Comparison, ReportedWorkload } from "../../compare/run-record.ts";
 
 /** A part of the HTML report with a heading that the navigation names. */
 export interface Part {

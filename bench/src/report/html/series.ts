@@ -1,6 +1,6 @@
-import type { Comparison } from "../../compare/run-record.js";
-import { escapeHtml } from "../format.js";
-import type { Line } from "./svg-plot.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { escapeHtml } from "../format.ts";
+import type { Line } from "./svg-plot.ts";
 
 /** Colours there are beside the reference's; further targets begin anew. */
 const COLORS = 6;

@@ -1,10 +1,10 @@
-import type { Comparison, ReportedTarget } from "../../compare/run-record.js";
-import type { Figure } from "../figure-cells.js";
-import { medianOf, runsOf } from "../summary.js";
-import { linearAxis, pointAxis } from "./axis.js";
-import type { Part } from "./parts.js";
-import { figure, legend, lineOf } from "./series.js";
-import { type Line, svgPlot } from "./svg-plot.js";
+import type { Comparison, ReportedTarget } from "../../compare/run-record.ts";
+import type { Figure } from "../figure-cells.ts";
+import { medianOf, runsOf } from "../summary.ts";
+import { linearAxis, pointAxis } from "./axis.ts";
+import type { Part } from "./parts.ts";
+import { figure, legend, lineOf } from "./series.ts";
+import { type Line, svgPlot } from "./svg-plot.ts";
 
 /**
  * A part for each setting of an engine that was swept, with a plot for each figure. The values stand

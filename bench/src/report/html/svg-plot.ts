@@ -1,5 +1,5 @@
-import { escapeHtml } from "../format.js";
-import type { Axis } from "./axis.js";
+import { escapeHtml } from "../format.ts";
+import type { Axis } from "./axis.ts";
 
 export interface Line {
   /** Class that colours it, from `seriesOf`. */

@@ -1,12 +1,12 @@
-import { type Comparison, type CurvePosition, isFill } from "../../compare/run-record.js";
-import { formatLatency, formatWhole } from "../format.js";
-import { CPU, P99, type Quantity, RATE, RSS, STORE } from "../quantities.js";
-import { medianOf, runsOf } from "../summary.js";
-import { type Axis, bytesAxis, latencyAxis, linearAxis, pointAxis } from "./axis.js";
-import type { Part } from "./parts.js";
-import { figure, legend, lineOf } from "./series.js";
-import { svgPlot } from "./svg-plot.js";
-import { compact } from "./words.js";
+import { type Comparison, type CurvePosition, isFill } from "../../compare/run-record.ts";
+import { formatLatency, formatWhole } from "../format.ts";
+import { CPU, P99, type Quantity, RATE, RSS, STORE } from "../quantities.ts";
+import { medianOf, runsOf } from "../summary.ts";
+import { type Axis, bytesAxis, latencyAxis, linearAxis, pointAxis } from "./axis.ts";
+import type { Part } from "./parts.ts";
+import { figure, legend, lineOf } from "./series.ts";
+import { svgPlot } from "./svg-plot.ts";
+import { compact } from "./words.ts";
 
 type Upright = (heights: readonly number[], unit: string) => Axis;
 type Measure = readonly [title: string, Quantity, Upright];

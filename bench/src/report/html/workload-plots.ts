@@ -1,12 +1,12 @@
-import type { Comparison, RunRecord } from "../../compare/run-record.js";
-import type { UsagePoint } from "../../compare/usage/usage-watch.js";
-import type { TimelinePoint } from "../../load/tally.js";
-import { escapeHtml, formatList } from "../format.js";
-import type { Summary } from "../summary.js";
-import { type Axis, latencyAxis, linearAxis, logAxis } from "./axis.js";
-import { figure, lineOf } from "./series.js";
-import { type Line, svgPlot } from "./svg-plot.js";
-import { compact } from "./words.js";
+import type { Comparison, RunRecord } from "../../compare/run-record.ts";
+import type { UsagePoint } from "../../compare/usage/usage-watch.ts";
+import type { TimelinePoint } from "../../load/tally.ts";
+import { escapeHtml, formatList } from "../format.ts";
+import type { Summary } from "../summary.ts";
+import { type Axis, latencyAxis, linearAxis, logAxis } from "./axis.ts";
+import { figure, lineOf } from "./series.ts";
+import { type Line, svgPlot } from "./svg-plot.ts";
+import { compact } from "./words.ts";
 
 /** Fewer samples than this have no curve; their median is said beside the bar. */
 export const CURVE_SAMPLES_MIN = 100;

@@ -1,13 +1,13 @@
-import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.js";
-import { escapeHtml, formatFinding, formatRate } from "../format.js";
-import * as q from "../quantities.js";
-import { type Summary, shown, summariesOf } from "../summary.js";
-import { allFigures } from "../table.js";
-import { plainTable } from "./figure-table.js";
-import { familiesOf, type Part } from "./parts.js";
-import { legend, seriesOf } from "./series.js";
-import { anchorOf } from "./words.js";
-import { CURVE_SAMPLES_MIN, workloadPlots } from "./workload-plots.js";
+import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.ts";
+import { escapeHtml, formatFinding, formatRate } from "../format.ts";
+import * as q from "../quantities.ts";
+import { type Summary, shown, summariesOf } from "../summary.ts";
+import { allFigures } from "../table.ts";
+import { plainTable } from "./figure-table.ts";
+import { familiesOf, type Part } from "./parts.ts";
+import { legend, seriesOf } from "./series.ts";
+import { anchorOf } from "./words.ts";
+import { CURVE_SAMPLES_MIN, workloadPlots } from "./workload-plots.ts";
 
 /** A part for each family of workloads. */
 export function workloadSections(report: Comparison): Part[] {

@@ -1,14 +1,14 @@
-import { type Advice, adviceOf } from "../../advise/advice.js";
-import { adviceHeading, adviceText } from "../../advise/advice-text.js";
-import { provenance, ratioNote } from "../conditions.js";
-import { figureScreen, withDetails } from "../figure-screen.js";
-import { figureTable } from "../html/figure-table.js";
-import type { Part } from "../html/parts.js";
-import { workloadSections } from "../html/workload-section.js";
-import type { Kind } from "../kind.js";
-import { markdownTable } from "../markdown.js";
-import { paragraphsAsHtml, paragraphsAsMarkdown, paragraphsOnScreen } from "../paragraphs.js";
-import { wrap } from "../terminal.js";
+import { type Advice, adviceOf } from "../../advise/advice.ts";
+import { adviceHeading, adviceText } from "../../advise/advice-text.ts";
+import { provenance, ratioNote } from "../conditions.ts";
+import { figureScreen, withDetails } from "../figure-screen.ts";
+import { figureTable } from "../html/figure-table.ts";
+import type { Part } from "../html/parts.ts";
+import { workloadSections } from "../html/workload-section.ts";
+import type { Kind } from "../kind.ts";
+import { markdownTable } from "../markdown.ts";
+import { paragraphsAsHtml, paragraphsAsMarkdown, paragraphsOnScreen } from "../paragraphs.ts";
+import { wrap } from "../terminal.ts";
 
 /** The report of `advise`: for each size of cluster a table and the advice. */
 export const ADVISE: Kind = {

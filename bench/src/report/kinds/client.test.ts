@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { recordsOf, reportedRows } from "../../compare/run-parts.js";
-import type { Comparison } from "../../compare/run-record.js";
-import { rowAlone } from "../../compare/settings.js";
-import type { ClientReport } from "../../kubernetes/client-process.js";
-import { clientPhases } from "../../kubernetes/phases.js";
-import { PROFILES } from "../../kubernetes/profile.js";
-import { renderHtml, renderMarkdown, renderText } from "../render.js";
+import { recordsOf, reportedRows } from "../../compare/run-parts.ts";
+import type { Comparison } from "../../compare/run-record.ts";
+import { rowAlone } from "../../compare/settings.ts";
+import type { ClientReport } from "../../kubernetes/client-process.ts";
+import { clientPhases } from "../../kubernetes/phases.ts";
+import { PROFILES } from "../../kubernetes/profile.ts";
+import { renderHtml, renderMarkdown, renderText } from "../render.ts";
 
 const PHASES = clientPhases(PROFILES.quick).filter(({ name }) =>
   ["update-watched", "steady"].includes(name),

@@ -1,9 +1,9 @@
-import { type Comparison, STEADY } from "../../compare/run-record.js";
-import { provenance, ratioNote } from "../conditions.js";
-import { formatWhole } from "../format.js";
-import { roundsText } from "../markdown.js";
-import { CPU, cpuEach, P50, P99, type Quantity, RATE, RSS, TIME } from "../quantities.js";
-import { tableKind } from "./table-kind.js";
+import { type Comparison, STEADY } from "../../compare/run-record.ts";
+import { provenance, ratioNote } from "../conditions.ts";
+import { formatWhole } from "../format.ts";
+import { roundsText } from "../markdown.ts";
+import { CPU, cpuEach, P50, P99, type Quantity, RATE, RSS, TIME } from "../quantities.ts";
+import { tableKind } from "./table-kind.ts";
 
 /** The report of `kubernetes`, whose load etcd's Go client makes. */
 export const CLIENT = tableKind({

@@ -1,18 +1,18 @@
-import type { Comparison } from "../../compare/run-record.js";
-import { isOpenLoop, provenance, ratioNote, referenceName, roundsRun } from "../conditions.js";
-import { engineSummary } from "../engine-summary.js";
-import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.js";
-import { formatPercent, formatWhole } from "../format.js";
-import { glance } from "../html/glance.js";
-import { settingPlots } from "../html/setting-plots.js";
-import { sweepPlots } from "../html/sweep-plots.js";
-import { workloadSections } from "../html/workload-section.js";
-import type { Kind } from "../kind.js";
-import { behindText, markdownTable, roundsText } from "../markdown.js";
-import { CPU, P50, P99, RATE as PER_SECOND, BARE_RATE as RATE, RSS } from "../quantities.js";
-import { hitRatios } from "../summary.js";
-import { fullTable, renderTable } from "../table.js";
-import { wrap } from "../terminal.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { isOpenLoop, provenance, ratioNote, referenceName, roundsRun } from "../conditions.ts";
+import { engineSummary } from "../engine-summary.ts";
+import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.ts";
+import { formatPercent, formatWhole } from "../format.ts";
+import { glance } from "../html/glance.ts";
+import { settingPlots } from "../html/setting-plots.ts";
+import { sweepPlots } from "../html/sweep-plots.ts";
+import { workloadSections } from "../html/workload-section.ts";
+import type { Kind } from "../kind.ts";
+import { behindText, markdownTable, roundsText } from "../markdown.ts";
+import { CPU, P50, P99, RATE as PER_SECOND, BARE_RATE as RATE, RSS } from "../quantities.ts";
+import { hitRatios } from "../summary.ts";
+import { fullTable, renderTable } from "../table.ts";
+import { wrap } from "../terminal.ts";
 
 /** The report of `compare`. The manual gets only the rows that are listed below. */
 export const COMPARE: Kind = {

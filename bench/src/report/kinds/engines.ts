@@ -1,18 +1,18 @@
-import type { Comparison } from "../../compare/run-record.js";
-import { provenance, ratioNote } from "../conditions.js";
-import { figureLine, hasValues } from "../figure-cells.js";
-import { type DetailedLine, figureScreen, withDetails } from "../figure-screen.js";
-import { escapeHtml, formatNumber, formatWhole } from "../format.js";
-import { figureTable } from "../html/figure-table.js";
-import type { Part } from "../html/parts.js";
-import { legend } from "../html/series.js";
-import { settingPlots } from "../html/setting-plots.js";
-import { drawPlot, rateOverTime } from "../html/workload-plots.js";
-import type { Kind } from "../kind.js";
-import { markdownTable } from "../markdown.js";
-import * as q from "../quantities.js";
-import { summariesOf } from "../summary.js";
-import { wrap } from "../terminal.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { provenance, ratioNote } from "../conditions.ts";
+import { figureLine, hasValues } from "../figure-cells.ts";
+import { type DetailedLine, figureScreen, withDetails } from "../figure-screen.ts";
+import { escapeHtml, formatNumber, formatWhole } from "../format.ts";
+import { figureTable } from "../html/figure-table.ts";
+import type { Part } from "../html/parts.ts";
+import { legend } from "../html/series.ts";
+import { settingPlots } from "../html/setting-plots.ts";
+import { drawPlot, rateOverTime } from "../html/workload-plots.ts";
+import type { Kind } from "../kind.ts";
+import { markdownTable } from "../markdown.ts";
+import * as q from "../quantities.ts";
+import { summariesOf } from "../summary.ts";
+import { wrap } from "../terminal.ts";
 
 /** The report of `engines`. */
 export const ENGINES: Kind = {

@@ -1,9 +1,9 @@
-import { ratioNote } from "../conditions.js";
-import { figuresOf } from "../figure-cells.js";
-import { formatWhole } from "../format.js";
-import { roundsText } from "../markdown.js";
-import * as q from "../quantities.js";
-import { tableKind } from "./table-kind.js";
+import { ratioNote } from "../conditions.ts";
+import { figuresOf } from "../figure-cells.ts";
+import { formatWhole } from "../format.ts";
+import { roundsText } from "../markdown.ts";
+import * as q from "../quantities.ts";
+import { tableKind } from "./table-kind.ts";
 
 /** The report of `large` with keys of one size. */
 export const LARGE = tableKind({

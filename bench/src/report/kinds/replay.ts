@@ -1,23 +1,23 @@
-import { hasFaults } from "../../advise/advice.js";
-import { gainText } from "../../advise/gain-text.js";
-import { type Comparison, isEtcd } from "../../compare/run-record.js";
-import { replayNotes } from "../../replay/replay-notes.js";
-import { provenance, ratioNote } from "../conditions.js";
-import { figureLine, figuresOf, hasValues } from "../figure-cells.js";
-import { figureScreen, withDetails } from "../figure-screen.js";
-import { formatNumber } from "../format.js";
-import { figureTable } from "../html/figure-table.js";
-import { workloadSections } from "../html/workload-section.js";
-import type { Kind } from "../kind.js";
-import { behindText, markdownTable, roundsText } from "../markdown.js";
+import { hasFaults } from "../../advise/advice.ts";
+import { gainText } from "../../advise/gain-text.ts";
+import { type Comparison, isEtcd } from "../../compare/run-record.ts";
+import { replayNotes } from "../../replay/replay-notes.ts";
+import { provenance, ratioNote } from "../conditions.ts";
+import { figureLine, figuresOf, hasValues } from "../figure-cells.ts";
+import { figureScreen, withDetails } from "../figure-screen.ts";
+import { formatNumber } from "../format.ts";
+import { figureTable } from "../html/figure-table.ts";
+import { workloadSections } from "../html/workload-section.ts";
+import type { Kind } from "../kind.ts";
+import { behindText, markdownTable, roundsText } from "../markdown.ts";
 import {
   type Paragraph,
   paragraphsAsHtml,
   paragraphsAsMarkdown,
   paragraphsOnScreen,
-} from "../paragraphs.js";
-import * as q from "../quantities.js";
-import { wrap } from "../terminal.js";
+} from "../paragraphs.ts";
+import * as q from "../quantities.ts";
+import { wrap } from "../terminal.ts";
 
 /** The report of `replay`. */
 export const REPLAY: Kind = {

@@ -1,8 +1,8 @@
-import { provenance, ratioNote } from "../conditions.js";
-import { figuresOf } from "../figure-cells.js";
-import { formatRate } from "../format.js";
-import * as q from "../quantities.js";
-import { tableKind } from "./table-kind.js";
+import { provenance, ratioNote } from "../conditions.ts";
+import { figuresOf } from "../figure-cells.ts";
+import { formatRate } from "../format.ts";
+import * as q from "../quantities.ts";
+import { tableKind } from "./table-kind.ts";
 
 /** The report of `large --data kubernetes`. */
 export const STORE_OF_OBJECTS = tableKind({

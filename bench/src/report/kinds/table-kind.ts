@@ -1,12 +1,12 @@
-import type { Comparison } from "../../compare/run-record.js";
-import { ratioNote } from "../conditions.js";
-import { type Figure, figureLine } from "../figure-cells.js";
-import { figureScreen } from "../figure-screen.js";
-import { formatWhole } from "../format.js";
-import { figureTable } from "../html/figure-table.js";
-import { workloadSections } from "../html/workload-section.js";
-import type { Kind } from "../kind.js";
-import { behindText, markdownTable } from "../markdown.js";
+import type { Comparison } from "../../compare/run-record.ts";
+import { ratioNote } from "../conditions.ts";
+import { type Figure, figureLine } from "../figure-cells.ts";
+import { figureScreen } from "../figure-screen.ts";
+import { formatWhole } from "../format.ts";
+import { figureTable } from "../html/figure-table.ts";
+import { workloadSections } from "../html/workload-section.ts";
+import type { Kind } from "../kind.ts";
+import { behindText, markdownTable } from "../markdown.ts";
 
 interface TableKind extends Omit<Kind, "screen" | "markdown" | "html"> {
   /** Those of workloads that did not run are left out. */

@@ -1,12 +1,12 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { connectAll } from "../../load/connect-all.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type LoadResult, resultOf } from "../../load/load-result.js";
-import { SLICE_MS } from "../../load/session.js";
-import { Tally } from "../../load/tally.js";
-import type { ClientConnection } from "../../wire/connection.js";
-import { RpcClient } from "../rpc-client.js";
+import { BenchError } from "../../bench-error.ts";
+import { connectAll } from "../../load/connect-all.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type LoadResult, resultOf } from "../../load/load-result.ts";
+import { SLICE_MS } from "../../load/session.ts";
+import { Tally } from "../../load/tally.ts";
+import type { ClientConnection } from "../../wire/connection.ts";
+import { RpcClient } from "../rpc-client.ts";
 
 export interface Actor {
   readonly client: RpcClient;

@@ -1,14 +1,14 @@
 import { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import { connectAll } from "../../load/connect-all.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type LoadResult, resultOf } from "../../load/load-result.js";
-import { headerRevision, ProtoScan } from "../../load/proto-scan.js";
-import { SLICE_MS } from "../../load/session.js";
-import { Tally } from "../../load/tally.js";
-import type { Call, CallConnection } from "../../wire/call.js";
-import { RpcClient } from "../rpc-client.js";
-import type { Workload } from "../workload.js";
+import { connectAll } from "../../load/connect-all.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type LoadResult, resultOf } from "../../load/load-result.ts";
+import { headerRevision, ProtoScan } from "../../load/proto-scan.ts";
+import { SLICE_MS } from "../../load/session.ts";
+import { Tally } from "../../load/tally.ts";
+import type { Call, CallConnection } from "../../wire/call.ts";
+import { RpcClient } from "../rpc-client.ts";
+import type { Workload } from "../workload.ts";
 
 const LEASES = 1000;
 const TTL_SECONDS = 3600;

@@ -1,11 +1,11 @@
 import { createPrng } from "@kvorum/base";
-import { BenchError } from "../../bench-error.js";
-import { connectAll } from "../../load/connect-all.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import type { LoadResult } from "../../load/load-result.js";
-import { RpcClient } from "../rpc-client.js";
-import type { Workload } from "../workload.js";
-import { type Actor, runActors } from "./actors.js";
+import { BenchError } from "../../bench-error.ts";
+import { connectAll } from "../../load/connect-all.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import type { LoadResult } from "../../load/load-result.ts";
+import { RpcClient } from "../rpc-client.ts";
+import type { Workload } from "../workload.ts";
+import { type Actor, runActors } from "./actors.ts";
 
 const CLIENTS = 64;
 const COUNTERS = 8;

@@ -1,10 +1,10 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { BenchError } from "../../bench-error.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import type { LoadResult } from "../../load/load-result.js";
-import { mergeResults } from "../../load/merge-results.js";
-import type { LoadHooks } from "../../load/session.js";
+import { BenchError } from "../../bench-error.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import type { LoadResult } from "../../load/load-result.ts";
+import { mergeResults } from "../../load/merge-results.ts";
+import type { LoadHooks } from "../../load/session.ts";
 
 /** What a generator process is told to do. */
 export interface Share {

@@ -1,4 +1,4 @@
-import type { Team } from "../workload.js";
+import type { Team } from "../workload.ts";
 
 /** The one process of a load that is not split. */
 export const ALONE: Team = { index: 0, size: 1, meet: () => Promise.resolve() };

@@ -1,10 +1,10 @@
-import { awaitCommits } from "../../load/await-commits.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import type { LoadResult } from "../../load/load-result.js";
-import { readMetrics } from "../../load/server-metrics.js";
-import type { Workload, WorkloadContext } from "../workload.js";
-import { runTeam } from "./generator-team.js";
-import { portionOf } from "./portion.js";
+import { awaitCommits } from "../../load/await-commits.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import type { LoadResult } from "../../load/load-result.ts";
+import { readMetrics } from "../../load/server-metrics.ts";
+import type { Workload, WorkloadContext } from "../workload.ts";
+import { runTeam } from "./generator-team.ts";
+import { portionOf } from "./portion.ts";
 
 /**
  * Runs a workload, and adds what only the server's metrics can tell: how many of its reads the

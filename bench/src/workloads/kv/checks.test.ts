@@ -1,12 +1,12 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { KeySpace } from "../../load/key-space.js";
-import type { CallState, Operation } from "../../load/operation.js";
-import { ValuePool } from "../../load/value-pool.js";
-import { putOperation } from "./put-operation.js";
-import { rangeOperation, rangeStreamOperation } from "./range-operation.js";
-import { txnPutOperation } from "./txn-operation.js";
+import { KeySpace } from "../../load/key-space.ts";
+import type { CallState, Operation } from "../../load/operation.ts";
+import { ValuePool } from "../../load/value-pool.ts";
+import { putOperation } from "./put-operation.ts";
+import { rangeOperation, rangeStreamOperation } from "./range-operation.ts";
+import { txnPutOperation } from "./txn-operation.ts";
 
 const prng = createPrng(1);
 const keys = new KeySpace({ count: 100, keyBytes: 16 });

@@ -1,9 +1,9 @@
-import { KeySpace } from "../../load/key-space.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import type { Operation } from "../../load/operation.js";
-import { createSource } from "../../load/session.js";
-import { putOperation } from "./put-operation.js";
-import { rangeOperation } from "./range-operation.js";
+import { KeySpace } from "../../load/key-space.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import type { Operation } from "../../load/operation.ts";
+import { createSource } from "../../load/session.ts";
+import { putOperation } from "./put-operation.ts";
+import { rangeOperation } from "./range-operation.ts";
 
 /** Keys in a page of a list: the default of Kubernetes' clients. */
 export const PAGE_KEYS = 500;

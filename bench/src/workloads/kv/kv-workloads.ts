@@ -1,19 +1,19 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { awaitCommits } from "../../load/await-commits.js";
-import { KeySpace } from "../../load/key-space.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type LoadResult, sumOfErrors } from "../../load/load-result.js";
-import type { Operation } from "../../load/operation.js";
-import { readMetrics } from "../../load/server-metrics.js";
-import { createSource, runCount, runLoad, runWhile, type Source } from "../../load/session.js";
-import { runSliced } from "../../load/sliced-load.js";
-import { ALONE, portionOf } from "../generators/portion.js";
-import type { Team, Workload, WorkloadContext } from "../workload.js";
-import { datasetOf, PAGE_KEYS } from "./dataset.js";
-import { putOperation } from "./put-operation.js";
-import { rangeOperation, rangeStreamOperation } from "./range-operation.js";
-import { txnPutOperation } from "./txn-operation.js";
+import { BenchError } from "../../bench-error.ts";
+import { awaitCommits } from "../../load/await-commits.ts";
+import { KeySpace } from "../../load/key-space.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type LoadResult, sumOfErrors } from "../../load/load-result.ts";
+import type { Operation } from "../../load/operation.ts";
+import { readMetrics } from "../../load/server-metrics.ts";
+import { createSource, runCount, runLoad, runWhile, type Source } from "../../load/session.ts";
+import { runSliced } from "../../load/sliced-load.ts";
+import { ALONE, portionOf } from "../generators/portion.ts";
+import type { Team, Workload, WorkloadContext } from "../workload.ts";
+import { datasetOf, PAGE_KEYS } from "./dataset.ts";
+import { putOperation } from "./put-operation.ts";
+import { rangeOperation, rangeStreamOperation } from "./range-operation.ts";
+import { txnPutOperation } from "./txn-operation.ts";
 
 /** Puts every key of the key space once, in order. @throws BenchError */
 export function fill(load: LoadOptions): Promise<LoadResult> {

@@ -1,9 +1,9 @@
 import type { Prng } from "@kvorum/base";
-import type { KeySpace } from "../../load/key-space.js";
-import type { CallState, Operation } from "../../load/operation.js";
-import { headerRevision } from "../../load/proto-scan.js";
-import type { ValuePool } from "../../load/value-pool.js";
-import { fieldBytes, putFieldHead } from "../../load/wire-write.js";
+import type { KeySpace } from "../../load/key-space.ts";
+import type { CallState, Operation } from "../../load/operation.ts";
+import { headerRevision } from "../../load/proto-scan.ts";
+import type { ValuePool } from "../../load/value-pool.ts";
+import { fieldBytes, putFieldHead } from "../../load/wire-write.ts";
 
 export interface PutOptions {
   readonly keys: KeySpace;

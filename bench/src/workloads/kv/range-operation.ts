@@ -1,8 +1,8 @@
 import type { Prng } from "@kvorum/base";
-import type { KeySpace } from "../../load/key-space.js";
-import type { CallState, Operation } from "../../load/operation.js";
-import { headerRevision, ProtoScan } from "../../load/proto-scan.js";
-import { fieldBytes, putFieldHead } from "../../load/wire-write.js";
+import type { KeySpace } from "../../load/key-space.ts";
+import type { CallState, Operation } from "../../load/operation.ts";
+import { headerRevision, ProtoScan } from "../../load/proto-scan.ts";
+import { fieldBytes, putFieldHead } from "../../load/wire-write.ts";
 
 export interface RangeOptions {
   readonly keys: KeySpace;

@@ -1,8 +1,8 @@
-import type { CallState, Operation } from "../../load/operation.js";
-import { headerRevision } from "../../load/proto-scan.js";
-import { txnFault } from "../../load/txn-response.js";
-import { fieldBytes, putFieldHead } from "../../load/wire-write.js";
-import { type PutOptions, writePut } from "./put-operation.js";
+import type { CallState, Operation } from "../../load/operation.ts";
+import { headerRevision } from "../../load/proto-scan.ts";
+import { txnFault } from "../../load/txn-response.ts";
+import { fieldBytes, putFieldHead } from "../../load/wire-write.ts";
+import { type PutOptions, writePut } from "./put-operation.ts";
 
 /**
  * Transactions that compare and then put: "if the key's version is above -1, put it", a comparison

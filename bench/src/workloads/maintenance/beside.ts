@@ -1,9 +1,9 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { p99Of } from "../../load/latency-histogram.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type Band, type LoadResult, sumOfErrors } from "../../load/load-result.js";
-import { type RpcClient, withClient } from "../rpc-client.js";
+import { BenchError } from "../../bench-error.ts";
+import { p99Of } from "../../load/latency-histogram.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type Band, type LoadResult, sumOfErrors } from "../../load/load-result.ts";
+import { type RpcClient, withClient } from "../rpc-client.ts";
 
 /** Maintenance that goes on beside a load. */
 export interface Disturbance {

@@ -1,11 +1,11 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { type LoadResult, sumOfErrors, timedResult } from "../../load/load-result.js";
-import { runCount, runWhile } from "../../load/session.js";
-import { datasetOf } from "../kv/dataset.js";
-import { type RpcClient, withClient } from "../rpc-client.js";
-import type { Workload, WorkloadContext } from "../workload.js";
-import { beside } from "./beside.js";
+import { BenchError } from "../../bench-error.ts";
+import { type LoadResult, sumOfErrors, timedResult } from "../../load/load-result.ts";
+import { runCount, runWhile } from "../../load/session.ts";
+import { datasetOf } from "../kv/dataset.ts";
+import { type RpcClient, withClient } from "../rpc-client.ts";
+import type { Workload, WorkloadContext } from "../workload.ts";
+import { beside } from "./beside.ts";
 
 /** A fixed number of puts, so that a fast and a slow server end up with the same revisions. */
 export function overwrite(puts: number): Workload {

@@ -1,12 +1,12 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { LoadOptions } from "../../load/load-options.js";
-import type { Band, LoadResult } from "../../load/load-result.js";
-import { createSource, runLoad } from "../../load/session.js";
-import { putOperation } from "../kv/put-operation.js";
-import type { Workload } from "../workload.js";
-import { beside, comparedWith, type Disturbance } from "./beside.js";
-import { revisionOf } from "./compaction.js";
+import type { LoadOptions } from "../../load/load-options.ts";
+import type { Band, LoadResult } from "../../load/load-result.ts";
+import { createSource, runLoad } from "../../load/session.ts";
+import { putOperation } from "../kv/put-operation.ts";
+import type { Workload } from "../workload.ts";
+import { beside, comparedWith, type Disturbance } from "./beside.ts";
+import { revisionOf } from "./compaction.ts";
 
 /** Between two compactions or defragmentations, at least. */
 const PAUSE_MS = 200;

@@ -2,15 +2,15 @@ import { createHash, type Hash } from "node:crypto";
 import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { type LoadResult, timedResult } from "../../load/load-result.js";
-import { ProtoScan } from "../../load/proto-scan.js";
-import { runCount } from "../../load/session.js";
-import { type Call, GrpcStatus } from "../../wire/call.js";
-import type { ClientConnection } from "../../wire/connection.js";
-import { datasetOf } from "../kv/dataset.js";
-import { withClient } from "../rpc-client.js";
-import { ownServer, type StartCost, type Workload, type WorkloadContext } from "../workload.js";
+import { BenchError } from "../../bench-error.ts";
+import { type LoadResult, timedResult } from "../../load/load-result.ts";
+import { ProtoScan } from "../../load/proto-scan.ts";
+import { runCount } from "../../load/session.ts";
+import { type Call, GrpcStatus } from "../../wire/call.ts";
+import type { ClientConnection } from "../../wire/connection.ts";
+import { datasetOf } from "../kv/dataset.ts";
+import { withClient } from "../rpc-client.ts";
+import { ownServer, type StartCost, type Workload, type WorkloadContext } from "../workload.ts";
 
 /** Stops and starts the server, and counts its keys; the rate is keys a second until it serves. */
 export const RESTART: Workload = {

@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import type { ClientConnection } from "../../wire/connection.js";
-import { KnownResponses } from "./known-responses.js";
-import { PutValues } from "./put-values.js";
-import { WatchCall } from "./watch-call.js";
+import type { ClientConnection } from "../../wire/connection.ts";
+import { KnownResponses } from "./known-responses.ts";
+import { PutValues } from "./put-values.ts";
+import { WatchCall } from "./watch-call.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const key = Buffer.from("watched/key");

@@ -1,5 +1,5 @@
-import { varintAt } from "../../load/proto-scan.js";
-import { MESSAGE_PREFIX_BYTES } from "../../wire/message-assembler.js";
+import { varintAt } from "../../load/proto-scan.ts";
+import { MESSAGE_PREFIX_BYTES } from "../../wire/message-assembler.ts";
 
 /** A watch response with events that was read field by field, without the id of its watcher. */
 export interface KnownResponse {

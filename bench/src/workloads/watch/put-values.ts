@@ -1,5 +1,5 @@
-import type { CallState, Operation } from "../../load/operation.js";
-import { ProtoScan } from "../../load/proto-scan.js";
+import type { CallState, Operation } from "../../load/operation.ts";
+import { ProtoScan } from "../../load/proto-scan.ts";
 
 /**
  * The values of puts and of the events that they became, by revision: in the end each event must

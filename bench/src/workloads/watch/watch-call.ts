@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
-import { headerRevision, ProtoScan } from "../../load/proto-scan.js";
-import type { Call, CallConnection } from "../../wire/call.js";
-import { MESSAGE_PREFIX_BYTES, messageEnd } from "../../wire/message-assembler.js";
-import type { KnownResponse, KnownResponses } from "./known-responses.js";
+import { headerRevision, ProtoScan } from "../../load/proto-scan.ts";
+import type { Call, CallConnection } from "../../wire/call.ts";
+import { MESSAGE_PREFIX_BYTES, messageEnd } from "../../wire/message-assembler.ts";
+import type { KnownResponse, KnownResponses } from "./known-responses.ts";
 
 export interface WatchCallOptions {
   /** Watchers on this stream; all of one range. */

@@ -1,21 +1,21 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import { connectAll } from "../../load/connect-all.js";
-import { KeySpace } from "../../load/key-space.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type LoadResult, resultOf } from "../../load/load-result.js";
-import { createSource } from "../../load/session.js";
-import { Tally } from "../../load/tally.js";
-import { UnaryCall } from "../../load/unary-call.js";
-import type { CallConnection } from "../../wire/call.js";
-import type { ClientConnection } from "../../wire/connection.js";
-import { ALONE, portionOf } from "../generators/portion.js";
-import { putOperation } from "../kv/put-operation.js";
-import type { Team, Workload } from "../workload.js";
-import { KnownResponses } from "./known-responses.js";
-import { PutValues } from "./put-values.js";
-import { WatchCall } from "./watch-call.js";
-import { SILENCE_MS } from "./watching.js";
+import { BenchError } from "../../bench-error.ts";
+import { connectAll } from "../../load/connect-all.ts";
+import { KeySpace } from "../../load/key-space.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type LoadResult, resultOf } from "../../load/load-result.ts";
+import { createSource } from "../../load/session.ts";
+import { Tally } from "../../load/tally.ts";
+import { UnaryCall } from "../../load/unary-call.ts";
+import type { CallConnection } from "../../wire/call.ts";
+import type { ClientConnection } from "../../wire/connection.ts";
+import { ALONE, portionOf } from "../generators/portion.ts";
+import { putOperation } from "../kv/put-operation.ts";
+import type { Team, Workload } from "../workload.ts";
+import { KnownResponses } from "./known-responses.ts";
+import { PutValues } from "./put-values.ts";
+import { WatchCall } from "./watch-call.ts";
+import { SILENCE_MS } from "./watching.ts";
 
 interface Fanout {
   readonly watchers: number;

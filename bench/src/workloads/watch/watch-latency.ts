@@ -1,16 +1,16 @@
 import { nodeClock } from "@kvorum/base/node";
-import { connectAll } from "../../load/connect-all.js";
-import { KeySpace } from "../../load/key-space.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type LoadResult, resultOf } from "../../load/load-result.js";
-import { runOpenLoop } from "../../load/open-loop.js";
-import type { Operation } from "../../load/operation.js";
-import { ProtoScan } from "../../load/proto-scan.js";
-import { createSource, SLICE_MS } from "../../load/session.js";
-import { Tally } from "../../load/tally.js";
-import { putOperation } from "../kv/put-operation.js";
-import type { Workload } from "../workload.js";
-import { awaitEvents, openWatch } from "./watching.js";
+import { connectAll } from "../../load/connect-all.ts";
+import { KeySpace } from "../../load/key-space.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type LoadResult, resultOf } from "../../load/load-result.ts";
+import { runOpenLoop } from "../../load/open-loop.ts";
+import type { Operation } from "../../load/operation.ts";
+import { ProtoScan } from "../../load/proto-scan.ts";
+import { createSource, SLICE_MS } from "../../load/session.ts";
+import { Tally } from "../../load/tally.ts";
+import { putOperation } from "../kv/put-operation.ts";
+import type { Workload } from "../workload.ts";
+import { awaitEvents, openWatch } from "./watching.ts";
 
 const WATCHERS = 100;
 const PUTS_PER_SECOND = 1000;

@@ -1,15 +1,15 @@
 import { nodeClock } from "@kvorum/base/node";
-import { runClosedLoop } from "../../load/closed-loop.js";
-import { connectAll } from "../../load/connect-all.js";
-import { KeySpace } from "../../load/key-space.js";
-import type { LoadOptions } from "../../load/load-options.js";
-import { type LoadResult, resultOf } from "../../load/load-result.js";
-import { createSource, SLICE_MS } from "../../load/session.js";
-import { Tally } from "../../load/tally.js";
-import { ClientConnection } from "../../wire/connection.js";
-import { putOperation } from "../kv/put-operation.js";
-import type { Workload } from "../workload.js";
-import { awaitEvents, openWatch } from "./watching.js";
+import { runClosedLoop } from "../../load/closed-loop.ts";
+import { connectAll } from "../../load/connect-all.ts";
+import { KeySpace } from "../../load/key-space.ts";
+import type { LoadOptions } from "../../load/load-options.ts";
+import { type LoadResult, resultOf } from "../../load/load-result.ts";
+import { createSource, SLICE_MS } from "../../load/session.ts";
+import { Tally } from "../../load/tally.ts";
+import { ClientConnection } from "../../wire/connection.ts";
+import { putOperation } from "../kv/put-operation.ts";
+import type { Workload } from "../workload.ts";
+import { awaitEvents, openWatch } from "./watching.ts";
 
 const FAST_WATCHERS = 10;
 const SLOW_CONNECTIONS = 20;

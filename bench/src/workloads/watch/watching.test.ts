@@ -1,8 +1,8 @@
 import { afterEach, expect, it, vi } from "vitest";
-import { Tally } from "../../load/tally.js";
-import type { Call } from "../../wire/call.js";
-import type { ClientConnection } from "../../wire/connection.js";
-import { awaitEvents, openWatch, SILENCE_MS } from "./watching.js";
+import { Tally } from "../../load/tally.ts";
+import type { Call } from "../../wire/call.ts";
+import type { ClientConnection } from "../../wire/connection.ts";
+import { awaitEvents, openWatch, SILENCE_MS } from "./watching.ts";
 
 afterEach(() => void vi.useRealTimers());
 

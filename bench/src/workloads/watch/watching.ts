@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
-import { BenchError } from "../../bench-error.js";
-import type { Tally } from "../../load/tally.js";
-import type { ClientConnection } from "../../wire/connection.js";
-import { WatchCall, type WatchCallOptions } from "./watch-call.js";
+import { BenchError } from "../../bench-error.ts";
+import type { Tally } from "../../load/tally.ts";
+import type { ClientConnection } from "../../wire/connection.ts";
+import { WatchCall, type WatchCallOptions } from "./watch-call.ts";
 
 /** Without an event for so long, those that are missing count as lost. */
 export const SILENCE_MS = 10_000;

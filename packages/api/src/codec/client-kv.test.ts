@@ -1,12 +1,12 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../gen/rpc.js";
+import { PutRequest, PutResponse, RangeRequest, RangeResponse } from "../gen/rpc.ts";
 import {
   decodePutResponse,
   decodeRangeResponse,
   encodePutRequest,
   encodeRangeRequest,
-} from "./client-kv.js";
+} from "./client-kv.ts";
 
 const prng = createPrng(7);
 const pick = <Value>(...values: Value[]): Value => values[prng.below(values.length)]!;

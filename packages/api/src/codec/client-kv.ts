@@ -1,16 +1,16 @@
 // A client's side of Range and Put. The generated codec took half the CPU time of a get within the
 // process. These functions give the same results, except that every byte field is a Buffer.
 import { varintSize, writeVarint } from "@kvorum/base";
-import type { KeyValue } from "../gen/kv.js";
+import type { KeyValue } from "../gen/kv.ts";
 import {
   PutRequest,
   type PutResponse,
   RangeRequest,
   type RangeResponse,
   type ResponseHeader,
-} from "../gen/rpc.js";
-import { encodeMessage } from "./message.js";
-import { WireReader } from "./wire-reader.js";
+} from "../gen/rpc.ts";
+import { encodeMessage } from "./message.ts";
+import { WireReader } from "./wire-reader.ts";
 
 const NO_BYTES = Buffer.alloc(0);
 const SERIALIZABLE = [0x38, 1];

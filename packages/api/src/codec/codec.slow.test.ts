@@ -1,7 +1,7 @@
 import { createPrng, varintSize } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { KeyValue } from "../gen/kv.js";
-import { InternalRaftRequest } from "../gen/raft_internal.js";
+import { KeyValue } from "../gen/kv.ts";
+import { InternalRaftRequest } from "../gen/raft_internal.ts";
 import {
   type Compare,
   DeleteRangeRequest,
@@ -12,14 +12,14 @@ import {
   RangeStreamResponse,
   TxnRequest,
   TxnResponse,
-} from "../gen/rpc.js";
-import type { RawResponse, RawTxnResponse } from "../raw.js";
-import { decodeProposal, encodeProposal, ProposalField, type ProposalId } from "./proposal.js";
-import { decodeRangeRequest, readTxn } from "./requests.js";
-import { HeaderEncoder, writeRangeChunk, writeResponse } from "./responses.js";
-import { WireError, WireReader } from "./wire-reader.js";
-import { WireWriter } from "./wire-writer.js";
-import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.js";
+} from "../gen/rpc.ts";
+import type { RawResponse, RawTxnResponse } from "../raw.ts";
+import { decodeProposal, encodeProposal, ProposalField, type ProposalId } from "./proposal.ts";
+import { decodeRangeRequest, readTxn } from "./requests.ts";
+import { HeaderEncoder, writeRangeChunk, writeResponse } from "./responses.ts";
+import { WireError, WireReader } from "./wire-reader.ts";
+import { WireWriter } from "./wire-writer.ts";
+import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 console.log(`codec tests: KVORUM_SEED=${seed}`);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { LeaseInternalResponse } from "../gen/lease.js";
-import { decodeInternalTimeToLive, encodeInternalTimeToLive, keysOfChunk } from "./lease-keys.js";
+import { LeaseInternalResponse } from "../gen/lease.ts";
+import { decodeInternalTimeToLive, encodeInternalTimeToLive, keysOfChunk } from "./lease-keys.ts";
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 

@@ -1,8 +1,8 @@
 // A lease may have millions of keys, so members pass them on in their wire format. A *key chunk* is
 // a part of a LeaseTimeToLiveResponse that has nothing but some of its `keys`.
 import { varintSize, writeVarint } from "@kvorum/base";
-import { LeaseTimeToLiveResponse } from "../gen/rpc.js";
-import { WireReader } from "./wire-reader.js";
+import { LeaseTimeToLiveResponse } from "../gen/rpc.ts";
+import { WireReader } from "./wire-reader.ts";
 
 /** The tag of `LeaseTimeToLiveResponse.keys`. */
 export const LEASE_KEY_TAG = 0x2a;

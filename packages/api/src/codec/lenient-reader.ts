@@ -1,5 +1,5 @@
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";
-import { WireReader } from "./wire-reader.js";
+import { WireReader } from "./wire-reader.ts";
 
 /**
  * A reader for generated decoders, for entries and records that etcd may have written. The

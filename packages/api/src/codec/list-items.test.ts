@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { JsonMethods } from "../json/json-methods.js";
-import { jsonToMessage } from "../json/json-to-message.js";
-import { hasMoreItems, REQUEST_LISTS } from "./list-items.js";
-import { decodeTxnWrite } from "./writes.js";
+import { JsonMethods } from "../json/json-methods.ts";
+import { jsonToMessage } from "../json/json-to-message.ts";
+import { hasMoreItems, REQUEST_LISTS } from "./list-items.ts";
+import { decodeTxnWrite } from "./writes.ts";
 
 const nested = { request_txn: { compare: [{}], failure: [{}, { request_put: { key: "aw==" } }] } };
 

@@ -1,4 +1,4 @@
-import { WireError, WireReader } from "./wire-reader.js";
+import { WireError, WireReader } from "./wire-reader.ts";
 
 /** Where a message has lists, by field number. */
 export interface ListFields {

@@ -7,8 +7,8 @@ import {
   JsonMethods,
   v3electionpb,
   v3lockpb,
-} from "../index.js";
-import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "./message.js";
+} from "../index.ts";
+import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "./message.ts";
 
 type AnyType = DecodableType<unknown> & EncodableType<unknown>;
 

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { messageOf, utf8, utf8Text } from "@kvorum/base";
-import { WireError } from "./wire-reader.js";
+import { WireError } from "./wire-reader.ts";
 
 /** The part of a generated message type that reads it. */
 export interface DecodableType<Message> {

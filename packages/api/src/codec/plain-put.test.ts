@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { PutRequest } from "../gen/rpc.js";
-import { plainPutBytes } from "./plain-put.js";
-import { damaged } from "./testing/damage.js";
-import { decodePutWrite } from "./writes.js";
+import { PutRequest } from "../gen/rpc.ts";
+import { plainPutBytes } from "./plain-put.ts";
+import { damaged } from "./testing/damage.ts";
+import { decodePutWrite } from "./writes.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 

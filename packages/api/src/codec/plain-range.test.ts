@@ -1,13 +1,13 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { RangeRequest } from "../gen/rpc.js";
+import { RangeRequest } from "../gen/rpc.ts";
 import {
   isPlainRangeSerializable,
   PLAIN_RANGE_KEY_START,
   plainRangeKeyEnd,
-} from "./plain-range.js";
-import { decodeRangeRequest } from "./requests.js";
-import { damaged } from "./testing/damage.js";
+} from "./plain-range.ts";
+import { decodeRangeRequest } from "./requests.ts";
+import { damaged } from "./testing/damage.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 

@@ -1,10 +1,10 @@
 import { varintSize, writeVarint } from "@kvorum/base";
-import { InternalRaftRequest } from "../gen/raft_internal.js";
-import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../gen/rpc.js";
-import { lenientReader } from "./lenient-reader.js";
-import { readDeleteRange, readPut, readTxn } from "./requests.js";
-import { convertV2Entry } from "./v2-entry.js";
-import { WireReader } from "./wire-reader.js";
+import { InternalRaftRequest } from "../gen/raft_internal.ts";
+import type { DeleteRangeRequest, PutRequest, TxnRequest } from "../gen/rpc.ts";
+import { lenientReader } from "./lenient-reader.ts";
+import { readDeleteRange, readPut, readTxn } from "./requests.ts";
+import { convertV2Entry } from "./v2-entry.ts";
+import { WireReader } from "./wire-reader.ts";
 
 /**
  * The payload of a normal Raft entry, `InternalRaftRequest`, on the hot path: a request's own wire

@@ -5,8 +5,8 @@ import type {
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from "../gen/rpc.js";
-import { WireError, WireReader } from "./wire-reader.js";
+} from "../gen/rpc.ts";
+import { WireError, WireReader } from "./wire-reader.ts";
 
 /**
  * Hand-written decoders of the requests on the hot path, equal to the generated ones (their test

@@ -12,8 +12,8 @@ import type {
   RawResponse,
   RawTxnResponse,
   UnreadList,
-} from "../raw.js";
-import { WireWriter } from "./wire-writer.js";
+} from "../raw.ts";
+import { WireWriter } from "./wire-writer.ts";
 
 /**
  * Encodes the key-value responses, splicing in the stored KeyValue bytes. Sizes are computed first,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeProposal } from "./proposal.js";
+import { decodeProposal } from "./proposal.ts";
 
 /** From the log of etcd 3.4.23. */
 const REST = "2800320038004800500058006000680070007800800100";

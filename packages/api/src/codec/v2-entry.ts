@@ -1,5 +1,5 @@
-import { InternalRaftRequest } from "../gen/raft_internal.js";
-import { WireError, WireReader } from "./wire-reader.js";
+import { InternalRaftRequest } from "../gen/raft_internal.ts";
+import { WireError, WireReader } from "./wire-reader.ts";
 
 /** Fields 1 to 4 of etcd's `Request` of v2. */
 const Tag = { id: 0x08, method: 0x12, path: 0x1a, value: 0x22 } as const;

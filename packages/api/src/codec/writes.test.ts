@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.js";
+import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.ts";
 
 test.each([
   ["an empty range_end", decodeDeleteRangeWrite, "0a01611200", "0a0161"],

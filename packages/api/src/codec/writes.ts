@@ -1,6 +1,6 @@
-import { DeleteRangeRequest, PutRequest, TxnRequest } from "../gen/rpc.js";
-import { readDeleteRange, readPut, readRequest, readTxn } from "./requests.js";
-import { WireReader } from "./wire-reader.js";
+import { DeleteRangeRequest, PutRequest, TxnRequest } from "../gen/rpc.ts";
+import { readDeleteRange, readPut, readRequest, readTxn } from "./requests.ts";
+import { WireReader } from "./wire-reader.ts";
 
 /** A client's request that may go into the log. It refers to the memory of the message. */
 export interface Write<Request> {

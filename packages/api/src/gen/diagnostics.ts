@@ -6,8 +6,8 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { readNumber, writeNumber } from "../int64.js";
-import { ResponseHeader } from "./rpc.js";
+import { readNumber, writeNumber } from "../int64.ts";
+import { ResponseHeader } from "./rpc.ts";
 
 export const protobufPackage = "kvorumpb";
 const NO_BYTES = new Uint8Array(0);

@@ -6,8 +6,8 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { readNumber, writeNumber } from "../int64.js";
-import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "./rpc.js";
+import { readNumber, writeNumber } from "../int64.ts";
+import { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } from "./rpc.ts";
 
 export const protobufPackage = "leasepb";
 

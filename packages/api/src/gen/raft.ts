@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { readNumber, writeNumber } from "../int64.js";
+import { readNumber, writeNumber } from "../int64.ts";
 
 export const protobufPackage = "raftpb";
 const NO_BYTES = new Uint8Array(0);

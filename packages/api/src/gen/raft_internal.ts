@@ -6,8 +6,8 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { readNumber, writeNumber } from "../int64.js";
-import { ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest } from "./membership.js";
+import { readNumber, writeNumber } from "../int64.ts";
+import { ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest } from "./membership.ts";
 import {
   AlarmRequest,
   AuthDisableRequest,
@@ -35,7 +35,7 @@ import {
   PutRequest,
   RangeRequest,
   TxnRequest,
-} from "./rpc.js";
+} from "./rpc.ts";
 
 export const protobufPackage = "etcdserverpb";
 

@@ -6,9 +6,9 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { readNumber, writeNumber } from "../int64.js";
-import { Permission, UserAddOptions } from "./auth.js";
-import { Event, KeyValue } from "./kv.js";
+import { readNumber, writeNumber } from "../int64.ts";
+import { Permission, UserAddOptions } from "./auth.ts";
+import { Event, KeyValue } from "./kv.ts";
 
 export const protobufPackage = "etcdserverpb";
 const NO_BYTES = new Uint8Array(0);

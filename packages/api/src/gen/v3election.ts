@@ -6,9 +6,9 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { readNumber, writeNumber } from "../int64.js";
-import { KeyValue } from "./kv.js";
-import { ResponseHeader } from "./rpc.js";
+import { readNumber, writeNumber } from "../int64.ts";
+import { KeyValue } from "./kv.ts";
+import { ResponseHeader } from "./rpc.ts";
 
 export const protobufPackage = "v3electionpb";
 const NO_BYTES = new Uint8Array(0);

@@ -6,7 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { ResponseHeader } from "./rpc.js";
+import { ResponseHeader } from "./rpc.ts";
 
 export const protobufPackage = "v3lockpb";
 const NO_BYTES = new Uint8Array(0);

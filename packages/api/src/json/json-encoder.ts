@@ -1,6 +1,6 @@
 import type { DescMessage } from "@bufbuild/protobuf";
-import { WireError, WireReader } from "../codec/wire-reader.js";
-import { type FieldShape, type Shape, shapeOf } from "./message-to-json.js";
+import { WireError, WireReader } from "../codec/wire-reader.ts";
+import { type FieldShape, type Shape, shapeOf } from "./message-to-json.ts";
 
 export interface JsonEncoderOptions {
   /** Length of the whole encoded message. */

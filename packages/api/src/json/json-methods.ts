@@ -6,7 +6,7 @@ import {
 } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { assert } from "@kvorum/base";
-import { fileDescriptorSet } from "../gen/descriptors.js";
+import { fileDescriptorSet } from "../gen/descriptors.ts";
 
 /** What the JSON encoding needs to know about a service method. */
 export interface JsonMethod {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { INTEGER_RANGES, parseInteger } from "./json-scalars.js";
+import { INTEGER_RANGES, parseInteger } from "./json-scalars.ts";
 
 const ZEROS = "0".repeat(3_000_000);
 

@@ -9,15 +9,15 @@ import {
 } from "@bufbuild/protobuf";
 import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
 import { InvariantError } from "@kvorum/base";
-import { type ApiError, apiError } from "../errors.js";
+import { type ApiError, apiError } from "../errors.ts";
 import {
   INTEGER_RANGES,
   type IntegerRange,
   parseBase64,
   parseInteger,
   parseQuotedInteger,
-} from "./json-scalars.js";
-import { type JsonToken, JsonTokens } from "./json-tokens.js";
+} from "./json-scalars.ts";
+import { type JsonToken, JsonTokens } from "./json-tokens.ts";
 
 /**
  * Encodes a JSON value as a protobuf message, by the rules of Go's protojson with unknown fields

@@ -1,5 +1,5 @@
 import { goQuote } from "@kvorum/base";
-import { JsonError } from "./json-error.js";
+import { JsonError } from "./json-error.ts";
 
 export interface JsonToken {
   readonly kind: "object" | "array" | "end" | "name" | "string" | "number" | "bool" | "null";

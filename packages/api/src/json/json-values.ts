@@ -1,5 +1,5 @@
 import { GatheredBytes, goQuote } from "@kvorum/base";
-import { JsonError } from "./json-error.js";
+import { JsonError } from "./json-error.ts";
 
 /** What the next byte may be; the numbers' and literals' states are of one token. */
 type State =

@@ -9,7 +9,7 @@ import {
   jsonToMessage,
   messageToJson,
   messageToJsonPieces,
-} from "../index.js";
+} from "../index.ts";
 
 const methods = new JsonMethods();
 const RANGE = methods.message("etcdserverpb.RangeRequest");

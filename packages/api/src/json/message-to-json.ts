@@ -1,6 +1,6 @@
 import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { InvariantError } from "@kvorum/base";
-import { WireError, WireReader } from "../codec/wire-reader.js";
+import { WireError, WireReader } from "../codec/wire-reader.ts";
 
 /**
  * Converts a message to JSON as etcd's gateway does. Fields have the names and order of the .proto

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { DiagnosticsDefinition, RevisionTimesResponse } from "../gen/diagnostics.js";
-import { messageToJsonPieces } from "./json-encoder.js";
-import { JsonMethods } from "./json-methods.js";
-import { messageToJson } from "./message-to-json.js";
+import { DiagnosticsDefinition, RevisionTimesResponse } from "../gen/diagnostics.ts";
+import { messageToJsonPieces } from "./json-encoder.ts";
+import { JsonMethods } from "./json-methods.ts";
+import { messageToJson } from "./message-to-json.ts";
 
 const schema = new JsonMethods();
 

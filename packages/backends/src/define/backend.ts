@@ -1,6 +1,6 @@
 import { asBuffer, bytesToLatin1, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { DeletedRecords, FastBackend } from "../port/fast-paths.js";
+import type { DeletedRecords, FastBackend } from "../port/fast-paths.ts";
 import type {
   BackendStat,
   Bucket,
@@ -9,24 +9,24 @@ import type {
   Op,
   OpenOptions,
   View,
-} from "../port/port.js";
-import { checkOps } from "../shared/commit/check-ops.js";
-import { isSqliteCorrupt, toEngineError } from "../shared/errors/backend-errors.js";
-import { EstimatedSize, treeBytes } from "../shared/lifecycle/estimated-size.js";
-import { Lifecycle } from "../shared/lifecycle/lifecycle.js";
-import { checkFreeSpace } from "../shared/os/check-free-space.js";
-import { ColdReads, type DiskReads } from "../shared/prefetch/cold-reads.js";
-import { diskReads } from "../shared/prefetch/read-ahead.js";
-import type { LazyScanThread } from "../shared/scan/lazy-scan-thread.js";
-import { yieldToEvents } from "../shared/scan/scan-batch.js";
-import { ThreadView } from "../shared/scan/thread-view.js";
-import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.js";
-import type { Store } from "./definition.js";
-import { PREFETCH_WAIT_MS } from "./limits.js";
-import { checkedValue } from "./stored-records.js";
-import { UnusedSpace } from "./unused-space.js";
-import { DefinedView } from "./view.js";
-import type { Writer } from "./writer.js";
+} from "../port/port.ts";
+import { checkOps } from "../shared/commit/check-ops.ts";
+import { isSqliteCorrupt, toEngineError } from "../shared/errors/backend-errors.ts";
+import { EstimatedSize, treeBytes } from "../shared/lifecycle/estimated-size.ts";
+import { Lifecycle } from "../shared/lifecycle/lifecycle.ts";
+import { checkFreeSpace } from "../shared/os/check-free-space.ts";
+import { ColdReads, type DiskReads } from "../shared/prefetch/cold-reads.ts";
+import { diskReads } from "../shared/prefetch/read-ahead.ts";
+import type { LazyScanThread } from "../shared/scan/lazy-scan-thread.ts";
+import { yieldToEvents } from "../shared/scan/scan-batch.ts";
+import { ThreadView } from "../shared/scan/thread-view.ts";
+import { COPY_PREFIX, CopiedView, makeCopy, type StoreCopy } from "./copied-view.ts";
+import type { Store } from "./definition.ts";
+import { PREFETCH_WAIT_MS } from "./limits.ts";
+import { checkedValue } from "./stored-records.ts";
+import { UnusedSpace } from "./unused-space.ts";
+import { DefinedView } from "./view.ts";
+import type { Writer } from "./writer.ts";
 
 export interface DefinedBackendOptions {
   readonly store: Store;

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import type { FastBackend, FastView } from "../port/fast-paths.js";
-import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.js";
-import { readPieces } from "../snapshot/filestream/read-pieces.js";
-import { endMark, waitMark } from "../snapshot/filestream/write-pieces.js";
-import { defineEngine } from "./define-engine.js";
+import type { FastBackend, FastView } from "../port/fast-paths.ts";
+import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.ts";
+import { readPieces } from "../snapshot/filestream/read-pieces.ts";
+import { endMark, waitMark } from "../snapshot/filestream/write-pieces.ts";
+import { defineEngine } from "./define-engine.ts";
 
 let directory: string;
 let warnings: string[];

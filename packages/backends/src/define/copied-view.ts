@@ -1,14 +1,14 @@
 import { join } from "node:path";
 import { lstat, nodeClock, open, readdir, rm } from "@kvorum/base/node";
-import type { FastBatch, FastView } from "../port/fast-paths.js";
-import type { PagesMemory } from "../port/packed-formats.js";
-import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port/port.js";
-import { toBackendError } from "../shared/errors/backend-errors.js";
-import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.js";
-import { FILE_NAME } from "../snapshot/filestream/format.js";
-import { waitMark, writePieces } from "../snapshot/filestream/write-pieces.js";
-import type { Store } from "./definition.js";
-import { WAIT_MARK_MS } from "./limits.js";
+import type { FastBatch, FastView } from "../port/fast-paths.ts";
+import type { PagesMemory } from "../port/packed-formats.ts";
+import { BackendError, BUCKETS, type Bucket, type ScanRange, type View } from "../port/port.ts";
+import { toBackendError } from "../shared/errors/backend-errors.ts";
+import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.ts";
+import { FILE_NAME } from "../snapshot/filestream/format.ts";
+import { waitMark, writePieces } from "../snapshot/filestream/write-pieces.ts";
+import type { Store } from "./definition.ts";
+import { WAIT_MARK_MS } from "./limits.ts";
 
 /** Name prefix of the copies. They live in the store's directory, so that hard links work. */
 export const COPY_PREFIX = "kvorum-copy-";

@@ -5,28 +5,28 @@ import {
   type Capabilities,
   type Engine,
   type OpenOptions,
-} from "../port/port.js";
-import { ownEngine } from "../port/port-only.js";
+} from "../port/port.ts";
+import { ownEngine } from "../port/port-only.ts";
 import {
   formatOf,
   VALUE_SETTINGS,
   type ValueEncoding,
-} from "../shared/compression/value-encoding.js";
-import { toEngineError } from "../shared/errors/backend-errors.js";
-import { prepareDirectory, syncDirectory } from "../shared/os/directory.js";
-import { LazyScanThread } from "../shared/scan/lazy-scan-thread.js";
+} from "../shared/compression/value-encoding.ts";
+import { toEngineError } from "../shared/errors/backend-errors.ts";
+import { prepareDirectory, syncDirectory } from "../shared/os/directory.ts";
+import { LazyScanThread } from "../shared/scan/lazy-scan-thread.ts";
 import {
   readSettings,
   type SettingsDeclaration,
   type SettingValues,
-} from "../shared/settings/read-settings.js";
-import { EngineThread } from "../shared/thread/engine-thread.js";
-import { DefinedBackend } from "./backend.js";
-import { removeCopies } from "./copied-view.js";
-import type { EngineDefinition, Store } from "./definition.js";
-import { withLongKeys } from "./long-keys.js";
-import type { WorkerData } from "./worker-data.js";
-import { type Writer, writerHere, writerInThread } from "./writer.js";
+} from "../shared/settings/read-settings.ts";
+import { EngineThread } from "../shared/thread/engine-thread.ts";
+import { DefinedBackend } from "./backend.ts";
+import { removeCopies } from "./copied-view.ts";
+import type { EngineDefinition, Store } from "./definition.ts";
+import { withLongKeys } from "./long-keys.ts";
+import type { WorkerData } from "./worker-data.ts";
+import { type Writer, writerHere, writerInThread } from "./writer.ts";
 
 /** An engine that `defineEngine` made. */
 export interface DefinedEngine extends Engine {

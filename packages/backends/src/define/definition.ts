@@ -1,5 +1,5 @@
-import type { BackendStat, Bucket, CommitHints, Op } from "../port/port.js";
-import type { SettingsDeclaration, SettingValues } from "../shared/settings/read-settings.js";
+import type { BackendStat, Bucket, CommitHints, Op } from "../port/port.ts";
+import type { SettingsDeclaration, SettingValues } from "../shared/settings/read-settings.ts";
 
 /** A record as the engine keeps it: the bytes are those that `write` was given. */
 export type StoredEntry = readonly [key: Uint8Array, value: Uint8Array];

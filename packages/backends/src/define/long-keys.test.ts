@@ -1,8 +1,8 @@
 import { compareBytes } from "@kvorum/base";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import type { Store, StoredEntry } from "./definition.js";
-import { withLongKeys } from "./long-keys.js";
+import type { Store, StoredEntry } from "./definition.ts";
+import { withLongKeys } from "./long-keys.ts";
 
 const KEY_BYTES_MAX = 100;
 const HEAD = noise(KEY_BYTES_MAX - 32, 1);

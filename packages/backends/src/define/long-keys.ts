@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import { asBuffer, compareBytes } from "@kvorum/base";
-import type { Op } from "../port/port.js";
-import { KEY_BYTES_MAX } from "../shared/limits.js";
-import type { Scannable, Store, StoredEntry, StoredRange } from "./definition.js";
+import type { Op } from "../port/port.ts";
+import { KEY_BYTES_MAX } from "../shared/limits.ts";
+import type { Scannable, Store, StoredEntry, StoredRange } from "./definition.ts";
 
 const HASH_BYTES = 32;
 

@@ -1,10 +1,10 @@
 import { bytesToLatin1, compareBytes, equalBytes, latin1ToBytes } from "@kvorum/base";
-import type { Bucket, ScanBatch } from "../port/port.js";
-import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../shared/limits.js";
-import { ScanBatchBuilder } from "../shared/scan/scan-batch.js";
-import { createSortedRecords, type SortedRecords } from "../shared/scan/sorted-records.js";
-import type { StoredRange } from "./definition.js";
-import type { Part } from "./stored-records.js";
+import type { Bucket, ScanBatch } from "../port/port.ts";
+import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../shared/limits.ts";
+import { ScanBatchBuilder } from "../shared/scan/scan-batch.ts";
+import { createSortedRecords, type SortedRecords } from "../shared/scan/sorted-records.ts";
+import type { StoredRange } from "./definition.ts";
+import type { Part } from "./stored-records.ts";
 
 /** A key and its value in the view; undefined if the key did not exist. */
 type Change = readonly [key: Buffer, value: Uint8Array | undefined];

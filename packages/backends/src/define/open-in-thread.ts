@@ -1,9 +1,9 @@
-import { exportedEngine } from "../port/engine-module.js";
-import { BackendError } from "../port/port.js";
-import type { DefinedEngine } from "./define-engine.js";
-import type { Store } from "./definition.js";
-import { withLongKeys } from "./long-keys.js";
-import type { WorkerData } from "./worker-data.js";
+import { exportedEngine } from "../port/engine-module.ts";
+import { BackendError } from "../port/port.ts";
+import type { DefinedEngine } from "./define-engine.ts";
+import type { Store } from "./definition.ts";
+import { withLongKeys } from "./long-keys.ts";
+import type { WorkerData } from "./worker-data.ts";
 
 /** Imports the engine's module and opens its store in a worker thread. @throws BackendError */
 export async function openInThread(workerData: WorkerData): Promise<Store> {

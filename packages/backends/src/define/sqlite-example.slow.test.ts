@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../engines/load-engine.js";
-import { testKit } from "../testing/test-kit.js";
+import { loadEngine } from "../engines/load-engine.ts";
+import { testKit } from "../testing/test-kit.ts";
 
 /** The engines in examples/, unchanged: they import `kvorum/engine` from the built package. */
 

@@ -1,9 +1,9 @@
 import { asBuffer } from "@kvorum/base";
-import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port/port.js";
-import { unseal } from "../shared/checksum/record-checksum.js";
-import { KEY_BYTES_MAX } from "../shared/limits.js";
-import { ScanBatchBuilder } from "../shared/scan/scan-batch.js";
-import type { Scannable, StoredEntry, StoredRange } from "./definition.js";
+import { BackendError, type Bucket, type ScanBatch, type ScanRange } from "../port/port.ts";
+import { unseal } from "../shared/checksum/record-checksum.ts";
+import { KEY_BYTES_MAX } from "../shared/limits.ts";
+import { ScanBatchBuilder } from "../shared/scan/scan-batch.ts";
+import type { Scannable, StoredEntry, StoredRange } from "./definition.ts";
 
 /** A record as the engine returned it. With corrupt data, `stored` can be anything. */
 interface Found {

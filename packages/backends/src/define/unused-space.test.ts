@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { UNUSED_BYTES_MIN } from "../shared/limits.js";
-import { UnusedSpace } from "./unused-space.js";
+import { UNUSED_BYTES_MIN } from "../shared/limits.ts";
+import { UnusedSpace } from "./unused-space.ts";
 
 test("a store is compacted when a quarter is unused, and again when as much was written", () => {
   const unused = new UnusedSpace();

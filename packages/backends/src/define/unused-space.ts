@@ -1,6 +1,6 @@
-import type { DeletedRecords } from "../port/fast-paths.js";
-import type { BackendStat } from "../port/port.js";
-import { UNUSED_BYTES_MIN, UNUSED_SHARE_MAX } from "../shared/limits.js";
+import type { DeletedRecords } from "../port/fast-paths.ts";
+import type { BackendStat } from "../port/port.ts";
+import { UNUSED_BYTES_MIN, UNUSED_SHARE_MAX } from "../shared/limits.ts";
 
 /**
  * Decides when to compact a store automatically: when a large fraction is unused and as many bytes

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, expect, test } from "vitest";
-import { loadEngine } from "../engines/load-engine.js";
-import type { FastBatch } from "../port/fast-paths.js";
-import type { View } from "../port/port.js";
+import { loadEngine } from "../engines/load-engine.ts";
+import type { FastBatch } from "../port/fast-paths.ts";
+import type { View } from "../port/port.ts";
 
 const place = mkdtempSync(join(tmpdir(), "kvorum-moments-"));
 afterAll(() => rmSync(place, { recursive: true }));

@@ -1,16 +1,16 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import type { PackedRecords } from "../port/packed-formats.js";
-import type { Bucket, ScanRange } from "../port/port.js";
-import type { BatchMemory } from "../shared/scan/batch-memory.js";
-import { PackedBuilder } from "../shared/scan/packed-batch.js";
-import { type ServedView, serveScans } from "../shared/scan/serve-scans.js";
-import { type Request, respond } from "../shared/thread/messages.js";
-import { chunksOf } from "../snapshot/view-chunks.js";
-import type { Scannable, Store } from "./definition.js";
-import { openInThread } from "./open-in-thread.js";
-import { readPart, storedRange } from "./stored-records.js";
-import type { WorkerData } from "./worker-data.js";
+import type { PackedRecords } from "../port/packed-formats.ts";
+import type { Bucket, ScanRange } from "../port/port.ts";
+import type { BatchMemory } from "../shared/scan/batch-memory.ts";
+import { PackedBuilder } from "../shared/scan/packed-batch.ts";
+import { type ServedView, serveScans } from "../shared/scan/serve-scans.ts";
+import { type Request, respond } from "../shared/thread/messages.ts";
+import { chunksOf } from "../snapshot/view-chunks.ts";
+import type { Scannable, Store } from "./definition.ts";
+import { openInThread } from "./open-in-thread.ts";
+import { readPart, storedRange } from "./stored-records.ts";
+import type { WorkerData } from "./worker-data.ts";
 
 /**
  * The worker thread that holds and scans the views of an engine with a `module`, so that a full scan

@@ -4,13 +4,13 @@ import {
   type ScanBatch,
   type ScanRange,
   type View,
-} from "../port/port.js";
-import { toEngineError } from "../shared/errors/backend-errors.js";
-import type { Health } from "../shared/lifecycle/health.js";
-import { yieldToEvents } from "../shared/scan/scan-batch.js";
-import type { StoredMoment, StoredRange } from "./definition.js";
-import { OldValues } from "./old-values.js";
-import { type Part, readPart, storedRange } from "./stored-records.js";
+} from "../port/port.ts";
+import { toEngineError } from "../shared/errors/backend-errors.ts";
+import type { Health } from "../shared/lifecycle/health.ts";
+import { yieldToEvents } from "../shared/scan/scan-batch.ts";
+import type { StoredMoment, StoredRange } from "./definition.ts";
+import { OldValues } from "./old-values.ts";
+import { type Part, readPart, storedRange } from "./stored-records.ts";
 
 export interface DefinedViewOptions {
   /** The live store, or the engine's own point-in-time view of it. */

@@ -1,5 +1,5 @@
-import type { ValueEncoding } from "../shared/compression/value-encoding.js";
-import type { SettingsDeclaration, SettingValues } from "../shared/settings/read-settings.js";
+import type { ValueEncoding } from "../shared/compression/value-encoding.ts";
+import type { SettingsDeclaration, SettingValues } from "../shared/settings/read-settings.ts";
 
 /** What a thread needs to open the store once more. */
 export interface WorkerData {

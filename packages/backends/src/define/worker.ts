@@ -1,15 +1,15 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import type { BackendStat, Op } from "../port/port.js";
-import { BUCKET_NAMES } from "../shared/checksum/bucket-id.js";
-import { unpackOps } from "../shared/commit/packed-ops.js";
-import { serveCommits } from "../shared/commit/serve-commits.js";
-import { loadZstd } from "../shared/compression/load-zstd.js";
-import { toEngineError } from "../shared/errors/backend-errors.js";
-import type { Store } from "./definition.js";
-import { openInThread } from "./open-in-thread.js";
-import type { WorkerData } from "./worker-data.js";
-import type { Work } from "./writer.js";
+import type { BackendStat, Op } from "../port/port.ts";
+import { BUCKET_NAMES } from "../shared/checksum/bucket-id.ts";
+import { unpackOps } from "../shared/commit/packed-ops.ts";
+import { serveCommits } from "../shared/commit/serve-commits.ts";
+import { loadZstd } from "../shared/compression/load-zstd.ts";
+import { toEngineError } from "../shared/errors/backend-errors.ts";
+import type { Store } from "./definition.ts";
+import { openInThread } from "./open-in-thread.ts";
+import type { WorkerData } from "./worker-data.ts";
+import type { Work } from "./writer.ts";
 
 /** The worker thread that writes for a synchronous engine. It opens the store itself. */
 const port = parentPort;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../engines/load-engine.js";
+import { loadEngine } from "../engines/load-engine.ts";
 
 test.each([
   ["keeps the bytes of its writes", undefined, 1],

@@ -1,13 +1,13 @@
-import type { BackendStat, Op } from "../port/port.js";
-import { BUCKET_IDS } from "../shared/checksum/bucket-id.js";
-import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../shared/checksum/record-checksum.js";
-import { CommitThread } from "../shared/commit/commit-thread.js";
-import type { ValueEncoding } from "../shared/compression/value-encoding.js";
-import { yieldToEvents } from "../shared/scan/scan-batch.js";
-import { EngineThread } from "../shared/thread/engine-thread.js";
-import type { Store } from "./definition.js";
-import { COMPRESSED_AT_ONCE_BYTES } from "./limits.js";
-import type { WorkerData } from "./worker-data.js";
+import type { BackendStat, Op } from "../port/port.ts";
+import { BUCKET_IDS } from "../shared/checksum/bucket-id.ts";
+import { CHECKSUM_BYTES, compressSealed, writeSealed } from "../shared/checksum/record-checksum.ts";
+import { CommitThread } from "../shared/commit/commit-thread.ts";
+import type { ValueEncoding } from "../shared/compression/value-encoding.ts";
+import { yieldToEvents } from "../shared/scan/scan-batch.ts";
+import { EngineThread } from "../shared/thread/engine-thread.ts";
+import type { Store } from "./definition.ts";
+import { COMPRESSED_AT_ONCE_BYTES } from "./limits.ts";
+import type { WorkerData } from "./worker-data.ts";
 
 /** Writes to a store, in this thread or a worker. Each call returns the store's `stat`, if any. */
 export interface Writer {

@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, test } from "vitest";
-import { BackendError } from "../port/port.js";
-import { testKit } from "../testing/test-kit.js";
-import { ENGINE_NAMES } from "./engine-names.js";
-import { loadEngine } from "./load-engine.js";
+import { BackendError } from "../port/port.ts";
+import { testKit } from "../testing/test-kit.ts";
+import { ENGINE_NAMES } from "./engine-names.ts";
+import { loadEngine } from "./load-engine.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));
 const example = fileURLToPath(new URL("../../testdata/log-engine.mjs", import.meta.url));

@@ -5,25 +5,25 @@ import { isAbsolute, join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { messageOf } from "@kvorum/base";
 import { withoutPreloads } from "@kvorum/base/node";
-import { exportedEngine, faultOf } from "../port/engine-module.js";
-import type { FastEngine } from "../port/fast-paths.js";
-import { BackendError, type Engine } from "../port/port.js";
-import { portOnly } from "../port/port-only.js";
-import { whereThrown } from "../shared/errors/where-thrown.js";
-import { loadNative } from "../shared/os/native-library.js";
-import { rocksdbModule } from "../shared/thread/rocksdb-module.js";
-import { type EngineName, isEngineName } from "./engine-names.js";
-import { redactError, redactorOf, shownBackend, withRedactedErrors } from "./secret-settings.js";
+import { exportedEngine, faultOf } from "../port/engine-module.ts";
+import type { FastEngine } from "../port/fast-paths.ts";
+import { BackendError, type Engine } from "../port/port.ts";
+import { portOnly } from "../port/port-only.ts";
+import { whereThrown } from "../shared/errors/where-thrown.ts";
+import { loadNative } from "../shared/os/native-library.ts";
+import { rocksdbModule } from "../shared/thread/rocksdb-module.ts";
+import { type EngineName, isEngineName } from "./engine-names.ts";
+import { redactError, redactorOf, shownBackend, withRedactedErrors } from "./secret-settings.ts";
 
 const BY_NAME: Readonly<Record<EngineName, () => Promise<unknown>>> = {
-  lmdb: () => loadNative("lmdb", () => import("./lmdb/engine.js")),
-  leveldb: () => loadNative("classic-level", () => import("./leveldb/engine.js")),
+  lmdb: () => loadNative("lmdb", () => import("./lmdb/engine.ts")),
+  leveldb: () => loadNative("classic-level", () => import("./leveldb/engine.ts")),
   async sqlite() {
     // Load it now: a later failure would leave the data directory already assigned to SQLite.
-    (await import("./sqlite/library.js")).loadSqlite();
-    return import("./sqlite/engine.js");
+    (await import("./sqlite/library.ts")).loadSqlite();
+    return import("./sqlite/engine.ts");
   },
-  memory: () => import("./memory/engine.js"),
+  memory: () => import("./memory/engine.ts"),
   rocksdb: () => import(rocksdbModule()),
 };
 

@@ -2,8 +2,8 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import type { Backend, Engine } from "../port/port.js";
-import { loadEngine } from "./load-engine.js";
+import type { Backend, Engine } from "../port/port.ts";
+import { loadEngine } from "./load-engine.ts";
 
 /** Stores as a copy that was cut short leaves them. */
 

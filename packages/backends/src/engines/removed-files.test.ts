@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "./load-engine.js";
+import { loadEngine } from "./load-engine.ts";
 
 // Their threads open the files by name when they are first needed.
 test.each(["lmdb", "sqlite"])(

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, describe, expect, test } from "vitest";
-import { loadEngine } from "./load-engine.js";
-import { redactorOf, shownBackend } from "./secret-settings.js";
+import { loadEngine } from "./load-engine.ts";
+import { redactorOf, shownBackend } from "./secret-settings.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-secrets-"));
 afterAll(() => rmSync(directory, { recursive: true }));

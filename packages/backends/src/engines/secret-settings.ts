@@ -1,10 +1,10 @@
 // A module's free-text settings may hold secrets, such as the password in a database URL.
 import { unescape as percentDecode } from "node:querystring";
 import { isError } from "@kvorum/base";
-import type { DefinedEngine } from "../define/define-engine.js";
-import type { Engine } from "../port/port.js";
-import { isFreeText } from "../shared/settings/read-settings.js";
-import { isEngineName } from "./engine-names.js";
+import type { DefinedEngine } from "../define/define-engine.ts";
+import type { Engine } from "../port/port.ts";
+import { isFreeText } from "../shared/settings/read-settings.ts";
+import { isEngineName } from "./engine-names.ts";
 
 const HIDDEN = "(hidden)";
 /** A shorter value is no secret, and hiding it would garble the numbers and words of a message. */

@@ -5,7 +5,7 @@ import type {
   PagesLayout,
   PagesMemory,
   PagesRequest,
-} from "./packed-formats.js";
+} from "./packed-formats.ts";
 import type {
   Backend,
   Bucket,
@@ -15,7 +15,7 @@ import type {
   ScanBatch,
   ScanRange,
   View,
-} from "./port.js";
+} from "./port.ts";
 
 /**
  * Optional fast paths of the built-in engines. They are not part of the port: an engine without

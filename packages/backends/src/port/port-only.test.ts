@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../engines/load-engine.js";
+import { loadEngine } from "../engines/load-engine.ts";
 
 const BUILT = new URL("../../dist/index.js", import.meta.url).href;
 

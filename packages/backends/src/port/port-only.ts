@@ -1,5 +1,5 @@
-import { faultOfCapabilities } from "./engine-module.js";
-import { type Backend, BackendError, type Engine, type View } from "./port.js";
+import { faultOfCapabilities } from "./engine-module.ts";
+import { type Backend, BackendError, type Engine, type View } from "./port.ts";
 
 /** A registered symbol, because an engine's module may bring its own copy of this package. */
 const OWN = Symbol.for("kvorum.ownEngineFunction");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { BackendError } from "./port.js";
+import { BackendError } from "./port.ts";
 
 test("an error of another copy of the package is one too", () => {
   class Other extends Error {

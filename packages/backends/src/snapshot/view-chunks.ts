@@ -1,15 +1,15 @@
 import { assert, REPAIR_MEMBER } from "@kvorum/base";
-import type { ExpectedRecords, PackedRecords } from "../port/packed-formats.js";
-import { BackendError, type Bucket } from "../port/port.js";
-import { verifiedScan } from "../shared/digest/verified-scan.js";
-import { BatchMemory } from "../shared/scan/batch-memory.js";
-import { PackedBatch } from "../shared/scan/packed-batch.js";
-import type { ChunksRequest, ServedScan, ServedView } from "../shared/scan/serve-scans.js";
-import { buildPages } from "./boltfile/build-pages.js";
-import { ChunkMemory } from "./boltfile/chunk-memory.js";
-import { writePieces } from "./filestream/write-pieces.js";
-import { allowsSealed } from "./recordstream/codings.js";
-import { writeBlocks } from "./recordstream/write-blocks.js";
+import type { ExpectedRecords, PackedRecords } from "../port/packed-formats.ts";
+import { BackendError, type Bucket } from "../port/port.ts";
+import { verifiedScan } from "../shared/digest/verified-scan.ts";
+import { BatchMemory } from "../shared/scan/batch-memory.ts";
+import { PackedBatch } from "../shared/scan/packed-batch.ts";
+import type { ChunksRequest, ServedScan, ServedView } from "../shared/scan/serve-scans.ts";
+import { buildPages } from "./boltfile/build-pages.ts";
+import { ChunkMemory } from "./boltfile/chunk-memory.ts";
+import { writePieces } from "./filestream/write-pieces.ts";
+import { allowsSealed } from "./recordstream/codings.ts";
+import { writeBlocks } from "./recordstream/write-blocks.ts";
 
 /**
  * Encodes a view in one of the three snapshot formats, inside its scan thread. The batches then stay

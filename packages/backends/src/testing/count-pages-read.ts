@@ -1,7 +1,7 @@
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { expect, vi } from "vitest";
-import { ReadAhead } from "../shared/prefetch/read-ahead.js";
+import { ReadAhead } from "../shared/prefetch/read-ahead.ts";
 
 export interface PagesRead {
   readonly all: number;

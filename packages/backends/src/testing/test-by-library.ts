@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { assertRecords, collectNow, Model, noise, testEngine } from "@kvorum/conformance";
 import { test } from "vitest";
-import { loadEngine } from "../engines/load-engine.js";
-import type { Op } from "../port/port.js";
-import { COSTLY } from "./test-kit.js";
+import { loadEngine } from "../engines/load-engine.ts";
+import type { Op } from "../port/port.ts";
+import { COSTLY } from "./test-kit.ts";
 
 /**
  * What the kit asks of an engine and a library alone does not do, with the reason. Everything else of

@@ -6,8 +6,8 @@ import { createHash } from "node:crypto";
 import { promisify } from "node:util";
 import { brotliCompress, brotliDecompress, constants } from "node:zlib";
 import { type LogIndex, varintEnd, varintSize, varintValue, writeVarint } from "@kvorum/base";
-import { objectError } from "../backup-error.js";
-import type { SegmentHeader } from "./headers.js";
+import { objectError } from "../backup-error.ts";
+import type { SegmentHeader } from "./headers.ts";
 
 export interface Segment {
   readonly name: string;

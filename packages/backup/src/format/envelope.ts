@@ -16,8 +16,8 @@
  */
 import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } from "node:crypto";
 import { asBuffer, freeMemory, utf8 } from "@kvorum/base";
-import { objectError } from "../backup-error.js";
-import type { BackupKey } from "./key.js";
+import { objectError } from "../backup-error.ts";
+import type { BackupKey } from "./key.ts";
 
 const MAGIC = "KVBK";
 const FORMAT = 1;

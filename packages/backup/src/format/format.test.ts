@@ -1,13 +1,13 @@
 import { createDecipheriv, createHash, hkdfSync } from "node:crypto";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { BackupError } from "../backup-error.js";
-import { listArchive } from "../read/catalog.js";
-import { startedSite } from "../testing/cluster.js";
-import { entriesOf } from "./entries.js";
-import { seal, unseal } from "./envelope.js";
-import { importKey, readKeyFile } from "./key.js";
-import { parseName } from "./names.js";
+import { BackupError } from "../backup-error.ts";
+import { listArchive } from "../read/catalog.ts";
+import { startedSite } from "../testing/cluster.ts";
+import { entriesOf } from "./entries.ts";
+import { seal, unseal } from "./envelope.ts";
+import { importKey, readKeyFile } from "./key.ts";
+import { parseName } from "./names.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 console.log(`backup format tests: KVORUM_SEED=${seed}`);

@@ -1,6 +1,6 @@
 import { createSecretKey, type KeyObject } from "node:crypto";
 import { decodeText, type FileSystem, messageOf } from "@kvorum/base";
-import { BackupError } from "../backup-error.js";
+import { BackupError } from "../backup-error.ts";
 
 /** The secret from which each object's key is derived. Logging a `KeyObject` doesn't reveal it. */
 export type BackupKey = KeyObject;

@@ -22,7 +22,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { LogIndex, MainRevision } from "@kvorum/base";
-import { isCount, isTime } from "./headers.js";
+import { isCount, isTime } from "./headers.ts";
 
 /** Identifies a base. Its name consists of these numbers. */
 export interface BaseId {

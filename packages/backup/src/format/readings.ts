@@ -1,6 +1,6 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
-import { backupLimits } from "../limits.js";
-import type { SegmentHeader } from "./headers.js";
+import { backupLimits } from "../limits.ts";
+import type { SegmentHeader } from "./headers.ts";
 
 /** A reading of the writer's clock at a revision. A `Mark` and a `BaseId` are readings too. */
 export interface Reading {

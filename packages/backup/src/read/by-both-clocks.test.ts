@@ -1,5 +1,5 @@
 import { describe, expect, test, vi } from "vitest";
-import { TestCluster, TestSite } from "../testing/cluster.js";
+import { TestCluster, TestSite } from "../testing/cluster.ts";
 
 const HOUR_MS = 3_600_000;
 

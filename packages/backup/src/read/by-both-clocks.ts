@@ -1,13 +1,13 @@
 import { goDuration } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError, BackupError } from "../backup-error.js";
-import type { TargetClock } from "../format/headers.js";
-import type { BaseId } from "../format/names.js";
-import { backupLimits } from "../limits.js";
-import type { Window } from "./catalog.js";
-import { prefetch } from "./read-objects.js";
-import type { Goal } from "./replay.js";
-import { type Dating, timeText } from "./resolve-time.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, BackupError } from "../backup-error.ts";
+import type { TargetClock } from "../format/headers.ts";
+import type { BaseId } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
+import type { Window } from "./catalog.ts";
+import { prefetch } from "./read-objects.ts";
+import type { Goal } from "./replay.ts";
+import { type Dating, timeText } from "./resolve-time.ts";
 
 /**
  * Plans a restore to a time. The archive's times come from the leader's clock. If the archive

@@ -1,12 +1,12 @@
 import type { LogIndex } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError, BackupError, isAccessProblem, objectError } from "../backup-error.js";
-import type { Mark, SegmentHeader } from "../format/headers.js";
-import { type BaseId, firstIndexOf, manifestPrefix, RETIRED, timelineOf } from "../format/names.js";
-import { backupLimits } from "../limits.js";
-import { type ClockReport, findClockSteps } from "./clock-steps.js";
-import { despiteRetention } from "./despite-retention.js";
-import { checkParts, missingSegment, segmentAfter } from "./read-objects.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, BackupError, isAccessProblem, objectError } from "../backup-error.ts";
+import type { Mark, SegmentHeader } from "../format/headers.ts";
+import { type BaseId, firstIndexOf, manifestPrefix, RETIRED, timelineOf } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
+import { type ClockReport, findClockSteps } from "./clock-steps.ts";
+import { despiteRetention } from "./despite-retention.ts";
+import { checkParts, missingSegment, segmentAfter } from "./read-objects.ts";
 
 /**
  * A part of a timeline without a gap: bases (full copies of the store), and the log since the

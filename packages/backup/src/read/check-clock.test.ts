@@ -1,8 +1,8 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { asBackupError, BackupError } from "../backup-error.js";
-import { backupLimits } from "../limits.js";
-import { startedSite, type TestSite } from "../testing/cluster.js";
-import { listArchive } from "./catalog.js";
+import { asBackupError, BackupError } from "../backup-error.ts";
+import { backupLimits } from "../limits.ts";
+import { startedSite, type TestSite } from "../testing/cluster.ts";
+import { listArchive } from "./catalog.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,7 +1,7 @@
-import { BackupError } from "../backup-error.js";
-import type { Reading } from "../format/readings.js";
-import { backupLimits } from "../limits.js";
-import type { Window } from "./catalog.js";
+import { BackupError } from "../backup-error.ts";
+import type { Reading } from "../format/readings.ts";
+import { backupLimits } from "../limits.ts";
+import type { Window } from "./catalog.ts";
 import {
   type BaseInterval,
   clockStepText,
@@ -9,8 +9,8 @@ import {
   stepAt,
   stepsIn,
   TimeScan,
-} from "./clock-steps.js";
-import { timeText } from "./resolve-time.js";
+} from "./clock-steps.ts";
+import { timeText } from "./resolve-time.ts";
 
 /**
  * Refuses a restore to a time that a wrong clock has made ambiguous.

@@ -1,12 +1,12 @@
-import type { Archive, ListedSegment } from "../archive.js";
-import { asBackupError } from "../backup-error.js";
-import type { BaseId } from "../format/names.js";
-import { type Reading, readingsOf, runsBackwards } from "../format/readings.js";
-import { backupLimits } from "../limits.js";
-import type { Window } from "./catalog.js";
-import { prefetch } from "./read-objects.js";
-import type { Progress } from "./replay.js";
-import { timeText } from "./resolve-time.js";
+import type { Archive, ListedSegment } from "../archive.ts";
+import { asBackupError } from "../backup-error.ts";
+import type { BaseId } from "../format/names.ts";
+import { type Reading, readingsOf, runsBackwards } from "../format/readings.ts";
+import { backupLimits } from "../limits.ts";
+import type { Window } from "./catalog.ts";
+import { prefetch } from "./read-objects.ts";
+import type { Progress } from "./replay.ts";
+import { timeText } from "./resolve-time.ts";
 
 /**
  * Two consecutive readings of a timeline whose times run backwards. One comes from a wrong clock.

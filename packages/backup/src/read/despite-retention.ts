@@ -1,6 +1,6 @@
-import type { Archive } from "../archive.js";
-import { asBackupError, BackupError } from "../backup-error.js";
-import { backupLimits } from "../limits.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, BackupError } from "../backup-error.ts";
+import { backupLimits } from "../limits.ts";
 
 /**
  * Runs `read`, and repeats it if it met a problem while retention was removing objects. To a

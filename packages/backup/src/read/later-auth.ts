@@ -1,12 +1,12 @@
 import type { LogIndex } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError } from "../backup-error.js";
-import { entriesOf } from "../format/entries.js";
-import type { Mark } from "../format/headers.js";
-import type { Window } from "./catalog.js";
-import { missingSegment, readLog } from "./read-objects.js";
-import type { EntryEffect, Replica } from "./replica.js";
-import { timeText } from "./resolve-time.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError } from "../backup-error.ts";
+import { entriesOf } from "../format/entries.ts";
+import type { Mark } from "../format/headers.ts";
+import type { Window } from "./catalog.ts";
+import { missingSegment, readLog } from "./read-objects.ts";
+import type { EntryEffect, Replica } from "./replica.ts";
+import { timeText } from "./resolve-time.ts";
 
 export interface RestoredPosition {
   readonly archive: Archive;

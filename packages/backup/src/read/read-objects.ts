@@ -1,10 +1,10 @@
 import type { LogIndex } from "@kvorum/base";
-import type { Archive, ListedSegment } from "../archive.js";
-import { type BackupError, ignoreMissing, objectError } from "../backup-error.js";
-import { entriesOf, fingerprintOf, type Segment } from "../format/entries.js";
-import type { Manifest } from "../format/headers.js";
-import { parseName, partName, segmentName } from "../format/names.js";
-import { backupLimits } from "../limits.js";
+import type { Archive, ListedSegment } from "../archive.ts";
+import { type BackupError, ignoreMissing, objectError } from "../backup-error.ts";
+import { entriesOf, fingerprintOf, type Segment } from "../format/entries.ts";
+import type { Manifest } from "../format/headers.ts";
+import { parseName, partName, segmentName } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
 
 /**
  * Yields the segments that hold the entries after `index`, in order. They may overlap.

@@ -1,11 +1,11 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { BackupError, objectError } from "../backup-error.js";
-import { entriesOf, fingerprintOf, type Segment } from "../format/entries.js";
-import type { AppliedState, ApplyRules, Manifest } from "../format/headers.js";
-import { type BaseId, manifestName, segmentName } from "../format/names.js";
-import { readLog, readParts } from "./read-objects.js";
-import type { OpenReplica, Replica } from "./replica.js";
+import type { Archive } from "../archive.ts";
+import { BackupError, objectError } from "../backup-error.ts";
+import { entriesOf, fingerprintOf, type Segment } from "../format/entries.ts";
+import type { AppliedState, ApplyRules, Manifest } from "../format/headers.ts";
+import { type BaseId, manifestName, segmentName } from "../format/names.ts";
+import { readLog, readParts } from "./read-objects.ts";
+import type { OpenReplica, Replica } from "./replica.ts";
 
 /** Replay stops at the first entry after which it has reached both this revision and this index. */
 export interface Goal {

@@ -1,5 +1,5 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
-import type { Manifest } from "../format/headers.js";
+import type { Manifest } from "../format/headers.ts";
 
 /** What an entry may do if it succeeds: make a revision, change users or roles, or enable auth. */
 export type EntryEffect = "revision" | "users" | "authEnable" | "other";

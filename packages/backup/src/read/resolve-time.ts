@@ -1,10 +1,10 @@
-import type { Archive } from "../archive.js";
-import { asBackupError, BackupError } from "../backup-error.js";
-import type { TargetClock } from "../format/headers.js";
-import type { BaseId } from "../format/names.js";
-import type { Window } from "./catalog.js";
-import { missingSegment, readLog } from "./read-objects.js";
-import type { Goal } from "./replay.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, BackupError } from "../backup-error.ts";
+import type { TargetClock } from "../format/headers.ts";
+import type { BaseId } from "../format/names.ts";
+import type { Window } from "./catalog.ts";
+import { missingSegment, readLog } from "./read-objects.ts";
+import type { Goal } from "./replay.ts";
 
 /**
  * Finds the state that the cluster had at `timeMs`. It reads the segments from `base` on, until it

@@ -1,9 +1,9 @@
 import { describe, expect, test, vi } from "vitest";
-import { importKey } from "../format/key.js";
-import { parseName } from "../format/names.js";
-import { startedSite, TestCluster, TestSite, ToyStore } from "../testing/cluster.js";
-import { FaultyTarget } from "../testing/faulty-target.js";
-import { listArchive, readCatalog, summarize } from "./catalog.js";
+import { importKey } from "../format/key.ts";
+import { parseName } from "../format/names.ts";
+import { startedSite, TestCluster, TestSite, ToyStore } from "../testing/cluster.ts";
+import { FaultyTarget } from "../testing/faulty-target.ts";
+import { listArchive, readCatalog, summarize } from "./catalog.ts";
 
 /** Three bases, with puts and users between them. */
 async function filledSite(site = new TestSite()) {

@@ -1,15 +1,15 @@
 import type { MainRevision } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError, BackupError, isAccessProblem } from "../backup-error.js";
-import type { BaseId } from "../format/names.js";
-import { byBothClocks } from "./by-both-clocks.js";
-import { lostFirstBase, readCatalog, readEnd, summarize, type Window } from "./catalog.js";
-import { checkClock } from "./check-clock.js";
-import { despiteRetention } from "./despite-retention.js";
-import { laterAuthWarning } from "./later-auth.js";
-import { type Goal, Replay, type ReplayOptions } from "./replay.js";
-import type { Replica } from "./replica.js";
-import { resolveTime, timeText, withRestorable } from "./resolve-time.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, BackupError, isAccessProblem } from "../backup-error.ts";
+import type { BaseId } from "../format/names.ts";
+import { byBothClocks } from "./by-both-clocks.ts";
+import { lostFirstBase, readCatalog, readEnd, summarize, type Window } from "./catalog.ts";
+import { checkClock } from "./check-clock.ts";
+import { despiteRetention } from "./despite-retention.ts";
+import { laterAuthWarning } from "./later-auth.ts";
+import { type Goal, Replay, type ReplayOptions } from "./replay.ts";
+import type { Replica } from "./replica.ts";
+import { resolveTime, timeText, withRestorable } from "./resolve-time.ts";
 
 /**
  * The state to restore. For a revision, it is the state right after that revision was written,

@@ -1,13 +1,13 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError, type BackupError, isAccessProblem, objectError } from "../backup-error.js";
-import { MARKERS, manifestName, markerName, parseName, RETIRED } from "../format/names.js";
-import { missingBase, readCatalog, readEnd, type Window } from "./catalog.js";
-import { type ClockStep, findClockSteps } from "./clock-steps.js";
-import { despiteRetention, outrun } from "./despite-retention.js";
-import { missingSegment } from "./read-objects.js";
-import { Replay, type ReplayOptions } from "./replay.js";
-import type { Replica } from "./replica.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, type BackupError, isAccessProblem, objectError } from "../backup-error.ts";
+import { MARKERS, manifestName, markerName, parseName, RETIRED } from "../format/names.ts";
+import { missingBase, readCatalog, readEnd, type Window } from "./catalog.ts";
+import { type ClockStep, findClockSteps } from "./clock-steps.ts";
+import { despiteRetention, outrun } from "./despite-retention.ts";
+import { missingSegment } from "./read-objects.ts";
+import { Replay, type ReplayOptions } from "./replay.ts";
+import type { Replica } from "./replica.ts";
 
 export interface VerifyOptions extends ReplayOptions<Replica> {
   /** If given, only this timeline is verified. */

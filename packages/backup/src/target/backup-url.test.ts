@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseBackupUrl } from "./backup-url.js";
-import { TargetError } from "./target-error.js";
+import { parseBackupUrl } from "./backup-url.ts";
+import { TargetError } from "./target-error.ts";
 
 test.each([
   ["file:///var/backups/", { url: "file:///var/backups", directory: "/var/backups" }],

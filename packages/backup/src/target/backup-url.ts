@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { TargetError } from "./target-error.js";
+import { TargetError } from "./target-error.ts";
 
 export type BackupUrl =
   | { readonly kind: "file"; readonly url: string; readonly directory: string }

@@ -3,9 +3,9 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { MemoryTarget } from "./memory-target.js";
-import { openTarget } from "./open-target.js";
-import { namesIn, testTarget } from "./test-contract.js";
+import { MemoryTarget } from "./memory-target.ts";
+import { openTarget } from "./open-target.ts";
+import { namesIn, testTarget } from "./test-contract.ts";
 
 const BYTES = Buffer.from("bytes");
 

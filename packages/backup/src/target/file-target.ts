@@ -13,8 +13,8 @@ import {
 import { dirname, join } from "node:path";
 import { assert, messageOf, Semaphore, shellWord, syncNames, systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import type { ListedObject, ListOptions, Target } from "./target.js";
-import { TargetError } from "./target-error.js";
+import type { ListedObject, ListOptions, Target } from "./target.ts";
+import { TargetError } from "./target-error.ts";
 
 /** The folder for objects that are still being written. Listings leave it out. */
 const PARTIAL = ".partial";

@@ -1,5 +1,5 @@
-import type { ListedObject, ListOptions, Target } from "./target.js";
-import { TargetError } from "./target-error.js";
+import type { ListedObject, ListOptions, Target } from "./target.ts";
+import { TargetError } from "./target-error.ts";
 
 /** The simulated target, for tests. */
 export class MemoryTarget implements Target {

@@ -1,7 +1,7 @@
-import { parseBackupUrl } from "./backup-url.js";
-import { FileTarget } from "./file-target.js";
-import type { S3Options, Target } from "./target.js";
-import { TargetError } from "./target-error.js";
+import { parseBackupUrl } from "./backup-url.ts";
+import { FileTarget } from "./file-target.ts";
+import type { S3Options, Target } from "./target.ts";
+import { TargetError } from "./target-error.ts";
 
 /**
  * Creates the target for a backup URL. It doesn't contact the target, so a member can start while
@@ -16,7 +16,7 @@ export async function openTarget(url: string, s3: S3Options = {}): Promise<Targe
     return new FileTarget(parsed);
   }
   // The AWS SDK is imported only here, because it takes time and memory to load.
-  const { openS3Target } = await import("./s3-target.js");
+  const { openS3Target } = await import("./s3-target.ts");
   return openS3Target(parsed, s3);
 }
 

@@ -16,8 +16,8 @@ import {
   NODE_REGION_CONFIG_FILE_OPTIONS,
   NODE_REGION_CONFIG_OPTIONS,
 } from "@smithy/core/config";
-import type { S3Options } from "./target.js";
-import { TargetError } from "./target-error.js";
+import type { S3Options } from "./target.ts";
+import { TargetError } from "./target-error.ts";
 
 const CONNECT_TIMEOUT_MS = 5_000;
 /** Source: TLSHandshakeTimeout of Go's default transport. */

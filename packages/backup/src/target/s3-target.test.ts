@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { openTarget } from "./open-target.js";
-import { namesIn } from "./test-contract.js";
+import { openTarget } from "./open-target.ts";
+import { namesIn } from "./test-contract.ts";
 
 // Responses that a real server gives only rarely. s3-target.guard.test.ts has the usual ones.
 

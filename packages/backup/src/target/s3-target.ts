@@ -7,10 +7,10 @@ import {
   PutObjectCommand,
   S3ServiceException,
 } from "@aws-sdk/client-s3";
-import type { BackupUrl } from "./backup-url.js";
-import { S3Session, statusOf } from "./s3-session.js";
-import type { ListedObject, ListOptions, S3Options, Target } from "./target.js";
-import { TargetError } from "./target-error.js";
+import type { BackupUrl } from "./backup-url.ts";
+import { S3Session, statusOf } from "./s3-session.ts";
+import type { ListedObject, ListOptions, S3Options, Target } from "./target.ts";
+import { TargetError } from "./target-error.ts";
 
 type S3Url = Extract<BackupUrl, { kind: "s3" }>;
 

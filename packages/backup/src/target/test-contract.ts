@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
-import { Archive } from "../archive.js";
-import type { Target } from "./target.js";
+import { Archive } from "../archive.ts";
+import type { Target } from "./target.ts";
 
 /** Lists the names at every depth and in order, as `Archive.list` does. */
 export async function namesIn(

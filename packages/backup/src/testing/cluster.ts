@@ -1,13 +1,13 @@
 import { type Clock, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
-import { Archive } from "../archive.js";
-import type { BackupKey } from "../format/key.js";
-import type { EntryEffect, Replica } from "../read/replica.js";
-import { type RestorePoint, restore } from "../read/restore.js";
-import { verifyArchive } from "../read/verify.js";
-import { MemoryTarget } from "../target/memory-target.js";
-import { Archiver } from "../write/archiver.js";
-import type { BackupSource } from "../write/source.js";
-import type { BackupPeers } from "../write/stand-in.js";
+import { Archive } from "../archive.ts";
+import type { BackupKey } from "../format/key.ts";
+import type { EntryEffect, Replica } from "../read/replica.ts";
+import { type RestorePoint, restore } from "../read/restore.ts";
+import { verifyArchive } from "../read/verify.ts";
+import { MemoryTarget } from "../target/memory-target.ts";
+import { Archiver } from "../write/archiver.ts";
+import type { BackupSource } from "../write/source.ts";
+import type { BackupPeers } from "../write/stand-in.ts";
 
 /** "txn" stands for a write that changes nothing. */
 const EFFECTS: Readonly<Record<string, EntryEffect>> = {

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { MemoryTarget } from "../target/memory-target.js";
-import type { ListedObject, ListOptions } from "../target/target.js";
-import { TargetError } from "../target/target-error.js";
+import { MemoryTarget } from "../target/memory-target.ts";
+import type { ListedObject, ListOptions } from "../target/target.ts";
+import { TargetError } from "../target/target-error.ts";
 
 /** A target with the faults of real ones. Tests lose and roll back objects through `objects`. */
 export class FaultyTarget extends MemoryTarget {

@@ -1,7 +1,7 @@
-import { unseal } from "../format/envelope.js";
-import type { Manifest, SegmentHeader } from "../format/headers.js";
-import { parseName, partName, timelineOf } from "../format/names.js";
-import type { FaultyTarget } from "./faulty-target.js";
+import { unseal } from "../format/envelope.ts";
+import type { Manifest, SegmentHeader } from "../format/headers.ts";
+import { parseName, partName, timelineOf } from "../format/names.ts";
+import type { FaultyTarget } from "./faulty-target.ts";
 
 /** What a target's objects allow, worked out from all of them at once and without the readers. */
 export interface Holdings {

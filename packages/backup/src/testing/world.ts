@@ -1,11 +1,11 @@
 import { setImmediate } from "node:timers/promises";
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect } from "vitest";
-import { importKey } from "../format/key.js";
-import { parseName, timelineOf } from "../format/names.js";
-import { TestCluster, TestMachine, type TestMember, TestSite, ToyStore } from "./cluster.js";
-import { FaultyTarget } from "./faulty-target.js";
-import { type Holdings, holdingsOf } from "./oracle.js";
+import { importKey } from "../format/key.ts";
+import { parseName, timelineOf } from "../format/names.ts";
+import { TestCluster, TestMachine, type TestMember, TestSite, ToyStore } from "./cluster.ts";
+import { FaultyTarget } from "./faulty-target.ts";
+import { type Holdings, holdingsOf } from "./oracle.ts";
 
 export const RETENTION_SECONDS = 24;
 /** Within this time a leader audits its window, also if it must first wait out a failure. */

@@ -1,12 +1,12 @@
 import { describe, expect, test, vi } from "vitest";
-import { Archive } from "../archive.js";
-import { importKey } from "../format/key.js";
-import { type BaseId, parseName } from "../format/names.js";
-import { readCatalog } from "../read/catalog.js";
-import { MemoryTarget } from "../target/memory-target.js";
-import { startedSite, TestCluster, TestMachine, TestSite } from "../testing/cluster.js";
-import { FaultyTarget } from "../testing/faulty-target.js";
-import { timeRuns } from "./marks.js";
+import { Archive } from "../archive.ts";
+import { importKey } from "../format/key.ts";
+import { type BaseId, parseName } from "../format/names.ts";
+import { readCatalog } from "../read/catalog.ts";
+import { MemoryTarget } from "../target/memory-target.ts";
+import { startedSite, TestCluster, TestMachine, TestSite } from "../testing/cluster.ts";
+import { FaultyTarget } from "../testing/faulty-target.ts";
+import { timeRuns } from "./marks.ts";
 
 const GAP = expect.stringContaining("has a gap");
 

@@ -1,23 +1,23 @@
 import type { Term, Timer } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { newTimeline, timelineOf, windowName } from "../format/names.js";
-import { backupLimits } from "../limits.js";
-import { retentionIntervalMs } from "./expiry.js";
-import { type Head, headOfBase, type Located, locate } from "./locate.js";
-import { Marks } from "./marks.js";
-import { applyRetention } from "./retention.js";
-import type { BackupSource } from "./source.js";
+import type { Archive } from "../archive.ts";
+import { newTimeline, timelineOf, windowName } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
+import { retentionIntervalMs } from "./expiry.ts";
+import { type Head, headOfBase, type Located, locate } from "./locate.ts";
+import { Marks } from "./marks.ts";
+import { applyRetention } from "./retention.ts";
+import type { BackupSource } from "./source.ts";
 import {
   askPeers,
   type BackupPeers,
   type BackupStanding,
   type PeerStanding,
   StandIn,
-} from "./stand-in.js";
-import { StateFile, type StateFileOptions } from "./state-file.js";
-import { BackupStatus } from "./status.js";
-import { uploadBase } from "./upload-base.js";
-import { type Interruption, WindowWriter, type WindowWriterOptions } from "./window-writer.js";
+} from "./stand-in.ts";
+import { StateFile, type StateFileOptions } from "./state-file.ts";
+import { BackupStatus } from "./status.ts";
+import { uploadBase } from "./upload-base.ts";
+import { type Interruption, WindowWriter, type WindowWriterOptions } from "./window-writer.ts";
 
 export interface ArchiverOptions extends StateFileOptions {
   readonly archive: Archive;

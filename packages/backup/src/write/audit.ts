@@ -1,9 +1,9 @@
 import type { LogIndex } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError, objectError } from "../backup-error.js";
-import { manifestName } from "../format/names.js";
-import { checkParts, missingSegment, readLog } from "../read/read-objects.js";
-import type { Head } from "./locate.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError, objectError } from "../backup-error.ts";
+import { manifestName } from "../format/names.ts";
+import { checkParts, missingSegment, readLog } from "../read/read-objects.ts";
+import type { Head } from "./locate.ts";
 
 /**
  * Checks that the target still has what a restore of the newest state needs: the window's newest

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { readCatalog } from "../read/catalog.js";
-import { startedSite, TestCluster, TestMachine, TestSite } from "../testing/cluster.js";
-import { FaultyTarget } from "../testing/faulty-target.js";
+import { readCatalog } from "../read/catalog.ts";
+import { startedSite, TestCluster, TestMachine, TestSite } from "../testing/cluster.ts";
+import { FaultyTarget } from "../testing/faulty-target.ts";
 
 const DAY_MS = 86_400_000;
 const HOLD = expect.stringContaining("expired only by the wall clock");

@@ -1,6 +1,6 @@
 import type { LogIndex } from "@kvorum/base";
-import type { BaseId } from "../format/names.js";
-import { backupLimits } from "../limits.js";
+import type { BaseId } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
 
 export interface Ages {
   readonly retentionMs: number;

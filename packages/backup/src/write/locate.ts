@@ -1,12 +1,12 @@
 import type { LogIndex } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { BackupError, isAccessProblem } from "../backup-error.js";
-import { fingerprintOf } from "../format/entries.js";
-import type { BaseAge, Manifest, Mark } from "../format/headers.js";
-import { manifestName, RETIRED, timelineOf } from "../format/names.js";
-import { type Reading, readingsOf } from "../format/readings.js";
-import { lostFirstBase, readWindow, type Window } from "../read/catalog.js";
-import type { BackupSource } from "./source.js";
+import type { Archive } from "../archive.ts";
+import { BackupError, isAccessProblem } from "../backup-error.ts";
+import { fingerprintOf } from "../format/entries.ts";
+import type { BaseAge, Manifest, Mark } from "../format/headers.ts";
+import { manifestName, RETIRED, timelineOf } from "../format/names.ts";
+import { type Reading, readingsOf } from "../format/readings.ts";
+import { lostFirstBase, readWindow, type Window } from "../read/catalog.ts";
+import type { BackupSource } from "./source.ts";
 
 /** The end of a window, with everything that a writer needs to append to it. */
 export interface Head {

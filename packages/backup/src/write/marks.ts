@@ -1,6 +1,6 @@
 import type { LogIndex, MainRevision } from "@kvorum/base";
-import type { Mark, TimeRun } from "../format/headers.js";
-import { backupLimits } from "../limits.js";
+import type { Mark, TimeRun } from "../format/headers.ts";
+import { backupLimits } from "../limits.ts";
 
 /**
  * The marks of the entries that are not archived yet. A mark records the member's applied state and

@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import type { TargetClock } from "../format/headers.js";
+import type { Archive } from "../archive.ts";
+import type { TargetClock } from "../format/headers.ts";
 
 /** S3 tells the time in whole seconds. */
 const RESOLUTION_MS = 1_000;

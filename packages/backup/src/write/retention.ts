@@ -1,6 +1,6 @@
 import { freeMemory, type LogIndex, messageOf } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { asBackupError } from "../backup-error.js";
+import type { Archive } from "../archive.ts";
+import { asBackupError } from "../backup-error.ts";
 import {
   type BaseId,
   MARKERS,
@@ -9,10 +9,10 @@ import {
   parseName,
   RETIRED,
   timelineOf,
-} from "../format/names.js";
-import { backupLimits } from "../limits.js";
-import { checkParts, readParts } from "../read/read-objects.js";
-import { type Ages, type Expiry, judgeExpiry } from "./expiry.js";
+} from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
+import { checkParts, readParts } from "../read/read-objects.ts";
+import { type Ages, type Expiry, judgeExpiry } from "./expiry.ts";
 
 export interface RetentionOptions extends Ages {
   /** The timeline to clean up. The caller must have proven that it is this cluster's. */

@@ -1,5 +1,5 @@
 import type { LogIndex, MainRevision, Term } from "@kvorum/base";
-import type { AppliedState, ApplyRules } from "../format/headers.js";
+import type { AppliedState, ApplyRules } from "../format/headers.ts";
 
 /**
  * What the archiver needs from a member. Each state that it reports is the one right after a

@@ -7,11 +7,11 @@ import {
   rethrowInvariant,
   utf8,
 } from "@kvorum/base";
-import type { BaseAge } from "../format/headers.js";
-import { timelineOf } from "../format/names.js";
-import { backupLimits } from "../limits.js";
-import type { Head, ProvenEnd } from "./locate.js";
-import type { BackupLogger } from "./source.js";
+import type { BaseAge } from "../format/headers.ts";
+import { timelineOf } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
+import type { Head, ProvenEnd } from "./locate.ts";
+import type { BackupLogger } from "./source.ts";
 
 export interface StateFileOptions {
   /** Where the state is saved. If undefined, it lasts only as long as the process. */

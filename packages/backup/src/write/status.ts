@@ -1,8 +1,8 @@
 import { type Clock, goDuration, type MainRevision, messageOf } from "@kvorum/base";
-import { backupLimits } from "../limits.js";
-import { TargetError } from "../target/target-error.js";
-import type { RetentionResult } from "./retention.js";
-import type { BackupLogger } from "./source.js";
+import { backupLimits } from "../limits.ts";
+import { TargetError } from "../target/target-error.ts";
+import type { RetentionResult } from "./retention.ts";
+import type { BackupLogger } from "./source.ts";
 
 /**
  * The archiver's concurrent jobs. "log" uploads segments, and "maintenance" audits and takes bases.

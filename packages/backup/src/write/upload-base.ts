@@ -1,14 +1,14 @@
 import { type Clock, cleanUpAfter, freeMemory, type LogIndex } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { objectError } from "../backup-error.js";
-import { fingerprintOf } from "../format/entries.js";
-import type { Manifest, Mark } from "../format/headers.js";
-import { type BaseId, manifestName, partName } from "../format/names.js";
-import { backupLimits } from "../limits.js";
-import { checkParts } from "../read/read-objects.js";
-import { readTargetClock } from "./read-target-clock.js";
-import type { BackupLogger, BackupSource, BaseStream } from "./source.js";
-import type { BackupStatus } from "./status.js";
+import type { Archive } from "../archive.ts";
+import { objectError } from "../backup-error.ts";
+import { fingerprintOf } from "../format/entries.ts";
+import type { Manifest, Mark } from "../format/headers.ts";
+import { type BaseId, manifestName, partName } from "../format/names.ts";
+import { backupLimits } from "../limits.ts";
+import { checkParts } from "../read/read-objects.ts";
+import { readTargetClock } from "./read-target-clock.ts";
+import type { BackupLogger, BackupSource, BaseStream } from "./source.ts";
+import type { BackupStatus } from "./status.ts";
 
 export interface BaseUpload {
   readonly archive: Archive;

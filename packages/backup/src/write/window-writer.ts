@@ -1,20 +1,20 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Clock, freeMemory, type LogIndex } from "@kvorum/base";
-import type { Archive } from "../archive.js";
-import { compressEntries, fingerprintOf, packEntries } from "../format/entries.js";
-import type { BaseAge, SegmentHeader } from "../format/headers.js";
-import { firstIndexOf, manifestName, segmentName, timelineOf } from "../format/names.js";
-import { readingsOf, runsBackwards } from "../format/readings.js";
-import { backupLimits } from "../limits.js";
-import { readWindow } from "../read/catalog.js";
-import { Audit } from "./audit.js";
-import { baseIntervalMs, retentionIntervalMs } from "./expiry.js";
-import type { Head } from "./locate.js";
-import { type Marks, timeRuns } from "./marks.js";
-import { readTargetClock } from "./read-target-clock.js";
-import type { BackupLogger, BackupSource } from "./source.js";
-import type { BackupStatus } from "./status.js";
-import { uploadBase } from "./upload-base.js";
+import type { Archive } from "../archive.ts";
+import { compressEntries, fingerprintOf, packEntries } from "../format/entries.ts";
+import type { BaseAge, SegmentHeader } from "../format/headers.ts";
+import { firstIndexOf, manifestName, segmentName, timelineOf } from "../format/names.ts";
+import { readingsOf, runsBackwards } from "../format/readings.ts";
+import { backupLimits } from "../limits.ts";
+import { readWindow } from "../read/catalog.ts";
+import { Audit } from "./audit.ts";
+import { baseIntervalMs, retentionIntervalMs } from "./expiry.ts";
+import type { Head } from "./locate.ts";
+import { type Marks, timeRuns } from "./marks.ts";
+import { readTargetClock } from "./read-target-clock.ts";
+import type { BackupLogger, BackupSource } from "./source.ts";
+import type { BackupStatus } from "./status.ts";
+import { uploadBase } from "./upload-base.ts";
 
 export interface WindowWriterOptions {
   /** Its calls are aborted by `signal`. */

@@ -1,4 +1,4 @@
-import { type Crc32c, loadCrc32c } from "../node/load-crc32c.js";
+import { type Crc32c, loadCrc32c } from "../node/load-crc32c.ts";
 
 /**
  * Native CRC-32C. It has its own entry point, so that the client loads no native library. It is

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createPrng } from "../prng.js";
-import { Fifo } from "./fifo.js";
+import { createPrng } from "../prng.ts";
+import { Fifo } from "./fifo.ts";
 
 test("behaves as an array does", () => {
   const prng = createPrng(1);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { GatheredBytes } from "./gathered-bytes.js";
+import { GatheredBytes } from "./gathered-bytes.ts";
 
 test("pieces come out as one, and what was given stays as it is", () => {
   const gathered = new GatheredBytes();

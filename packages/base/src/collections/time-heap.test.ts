@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createPrng } from "../prng.js";
-import { TimeHeap } from "./time-heap.js";
+import { createPrng } from "../prng.ts";
+import { TimeHeap } from "./time-heap.ts";
 
 it("gives back items in order of time", () => {
   const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cleanUpAfter } from "./clean-up-after.js";
+import { cleanUpAfter } from "./clean-up-after.ts";
 
 const failing = (code: string) => () => Promise.reject(Object.assign(new Error(code), { code }));
 

@@ -1,5 +1,5 @@
-import { isError, messageOf } from "../message-of.js";
-import { systemCode } from "../system-code.js";
+import { isError, messageOf } from "../message-of.ts";
+import { systemCode } from "../system-code.ts";
 
 /**
  * Removes what a failed operation left, and returns the operation's error for the caller to throw.

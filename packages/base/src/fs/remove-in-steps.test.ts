@@ -2,11 +2,11 @@ import { linkSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
-import { nodeFileSystem } from "../node/file-system.js";
-import { MemoryFileSystem } from "../sim/memory-file-system.js";
-import { SimulatedClock } from "../sim/simulated-clock.js";
-import type { File, FileSystem } from "./file-system.js";
-import { FREE_STEP_BYTES, removeInSteps } from "./remove-in-steps.js";
+import { nodeFileSystem } from "../node/file-system.ts";
+import { MemoryFileSystem } from "../sim/memory-file-system.ts";
+import { SimulatedClock } from "../sim/simulated-clock.ts";
+import type { File, FileSystem } from "./file-system.ts";
+import { FREE_STEP_BYTES, removeInSteps } from "./remove-in-steps.ts";
 
 const SIZE_BYTES = 2.5 * FREE_STEP_BYTES;
 

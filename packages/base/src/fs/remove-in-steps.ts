@@ -1,6 +1,6 @@
-import type { Clock } from "../clock.js";
-import { Pacer } from "../scheduling/pacer.js";
-import type { File, FileSystem } from "./file-system.js";
+import type { Clock } from "../clock.ts";
+import { Pacer } from "../scheduling/pacer.ts";
+import type { File, FileSystem } from "./file-system.ts";
 
 /**
  * Bytes freed in one step. Source: measured on ext4. While 64 MB were being freed, the slowest

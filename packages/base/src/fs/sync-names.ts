@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { FileSystem } from "./file-system.js";
+import type { FileSystem } from "./file-system.ts";
 
 /** Makes the entries of `directory`, and its own path, durable. @throws file system errors */
 export async function syncNames(fs: FileSystem, directory: string): Promise<void> {

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { GATHERED_WRITE_BYTES, writeGathered } from "./write-gathered.js";
+import { GATHERED_WRITE_BYTES, writeGathered } from "./write-gathered.ts";
 
 const content = randomBytes(3.5 * GATHERED_WRITE_BYTES);
 

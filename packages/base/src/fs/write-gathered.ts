@@ -1,5 +1,5 @@
-import { asBuffer } from "../bytes.js";
-import type { File } from "./file-system.js";
+import { asBuffer } from "../bytes.ts";
+import type { File } from "./file-system.ts";
 
 /** The size of one write. Source: a choice; etcd sends a snapshot in chunks of 32 KiB. */
 export const GATHERED_WRITE_BYTES = 1024 * 1024;

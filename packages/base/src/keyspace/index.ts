@@ -1,8 +1,8 @@
 // Work on whole prefixes without IO, shared by the server, kvorumctl and the browser.
 
 // The target of a revert. A browser can't load the package's main entry, which has it too.
-export { parseTime } from "../text/parse-time.js";
-export { type KeySpan, type PageReader, readKeys, type StoredKey } from "./read-keys.js";
+export { parseTime } from "../text/parse-time.ts";
+export { type KeySpan, type PageReader, readKeys, type StoredKey } from "./read-keys.ts";
 export {
   Revert,
   type RevertAction,
@@ -12,14 +12,14 @@ export {
   type RevertProgress,
   type RevertStore,
   type RevertWrite,
-} from "./revert.js";
+} from "./revert.ts";
 export {
   BYTES_PER_REQUEST,
   isRemainder,
   PREFIX_SEGMENTS_MAX,
   parentOfPrefix,
   trafficWeight,
-} from "./traffic-ranking.js";
+} from "./traffic-ranking.ts";
 export {
   sumCounts,
   sumTrafficRows,
@@ -27,5 +27,5 @@ export {
   type TrafficCounts,
   type TrafficList,
   type TrafficRow,
-} from "./traffic-sum.js";
-export { type PrefixUsage, type Usage, UsageTally } from "./usage-tally.js";
+} from "./traffic-sum.ts";
+export { type PrefixUsage, type Usage, UsageTally } from "./usage-tally.ts";

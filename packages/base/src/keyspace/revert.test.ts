@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { createPrng } from "../prng.js";
-import type { StoredKey } from "./read-keys.js";
-import { Revert, type RevertStore } from "./revert.js";
+import { createPrng } from "../prng.ts";
+import type { StoredKey } from "./read-keys.ts";
+import { Revert, type RevertStore } from "./revert.ts";
 
 /** Every revision as a map of its own. Like a server with small limits, it refuses large requests. */
 class FakeStore implements RevertStore {

@@ -1,4 +1,4 @@
-import { type KeySpan, type PageReader, readKeys, type StoredKey } from "./read-keys.js";
+import { type KeySpan, type PageReader, readKeys, type StoredKey } from "./read-keys.ts";
 
 /** The requests of a revert. Any other failure, such as a compacted revision, is thrown. */
 export interface RevertStore {

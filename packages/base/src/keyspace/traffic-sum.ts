@@ -1,5 +1,5 @@
 // Adds up the traffic that a cluster's members report, for `kvorumctl top` and the web console.
-import { PREFIX_SEGMENTS_MAX, parentOfPrefix, trafficWeight } from "./traffic-ranking.js";
+import { PREFIX_SEGMENTS_MAX, parentOfPrefix, trafficWeight } from "./traffic-ranking.ts";
 
 export const TRAFFIC_COUNTS = [
   "requests",

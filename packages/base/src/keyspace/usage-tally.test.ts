@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { bytesToLatin1 } from "../bytes.js";
-import { type PrefixUsage, UsageTally } from "./usage-tally.js";
+import { bytesToLatin1 } from "../bytes.ts";
+import { type PrefixUsage, UsageTally } from "./usage-tally.ts";
 
 function tally(keys: Record<string, number>, options = {}) {
   const made = new UsageTally({ prefix: "", depth: 1, rowsMax: 10, ...options });

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { nodeClock, readCpuLimit, TIMER_MS_MAX } from "./clock.js";
+import { nodeClock, readCpuLimit, TIMER_MS_MAX } from "./clock.ts";
 
 const HOUR_MS = 3_600_000;
 

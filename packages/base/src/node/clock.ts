@@ -1,5 +1,5 @@
-import type { Clock, CpuUse, Timer } from "../clock.js";
-import { cgroupsOf, type ReadText } from "./cgroups.js";
+import type { Clock, CpuUse, Timer } from "../clock.ts";
+import { cgroupsOf, type ReadText } from "./cgroups.ts";
 
 /**
  * The longest delay that Node's timers support, 24.8 days; a longer one becomes 1 ms. The clock's

@@ -1,7 +1,7 @@
 import dns from "node:dns";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { sharedLookup } from "./dial.js";
-import { useIoThreads } from "./io/io-threads.js";
+import { sharedLookup } from "./dial.ts";
+import { useIoThreads } from "./io/io-threads.ts";
 
 test("beside an embedded member, a lookup that hangs gets the last answer, and only that", () => {
   vi.useFakeTimers();

@@ -1,9 +1,9 @@
 import dns from "node:dns";
 import type { LookupFunction, Socket } from "node:net";
-import type { Clock } from "../clock.js";
-import { startLivenessTimer } from "../scheduling/liveness-timer.js";
-import { nodeClock } from "./clock.js";
-import { isPoolShared } from "./io/blocking-calls.js";
+import type { Clock } from "../clock.ts";
+import { startLivenessTimer } from "../scheduling/liveness-timer.ts";
+import { nodeClock } from "./clock.ts";
+import { isPoolShared } from "./io/blocking-calls.ts";
 
 export interface DialLimits {
   readonly clock: Clock;

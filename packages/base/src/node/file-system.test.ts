@@ -3,8 +3,8 @@ import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { fileSystemSuite } from "../sim/test-file-system.js";
-import { nodeFileSystem } from "./file-system.js";
+import { fileSystemSuite } from "../sim/test-file-system.ts";
+import { nodeFileSystem } from "./file-system.ts";
 
 const base = mkdtempSync(join(tmpdir(), "kvorum-fs-"));
 afterAll(() => rmSync(base, { recursive: true, force: true }));

@@ -1,7 +1,7 @@
 import { closeSync, constants, fsyncSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import type { File, FileSystem, OpenMode } from "../fs/file-system.js";
-import { freeBytesAt } from "./free-bytes.js";
+import type { File, FileSystem, OpenMode } from "../fs/file-system.ts";
+import { freeBytesAt } from "./free-bytes.ts";
 import {
   type FileHandle,
   link,
@@ -15,7 +15,7 @@ import {
   rm,
   stat,
   symlink,
-} from "./io/blocking-calls.js";
+} from "./io/blocking-calls.ts";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;

@@ -1,6 +1,6 @@
 import type { StatsFs } from "node:fs";
 import { expect, test } from "vitest";
-import { freeBytesAt } from "./free-bytes.js";
+import { freeBytesAt } from "./free-bytes.ts";
 
 const FUSE = 0x6573_5546;
 const MIB = 1 << 20;

@@ -1,5 +1,5 @@
 import type { StatsFs } from "node:fs";
-import { statfs } from "./io/blocking-calls.js";
+import { statfs } from "./io/blocking-calls.ts";
 
 /** Source: FUSE_SUPER_MAGIC in linux/magic.h; virtiofs has it, too. */
 const FUSE_TYPE = 0x6573_5546;

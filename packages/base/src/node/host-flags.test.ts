@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { withoutPreloads } from "./host-flags.js";
+import { withoutPreloads } from "./host-flags.ts";
 
 test.each([
   ["--import a.mjs -r b.cjs --loader=c.mjs --experimental-loader d.mjs --title=x", []],

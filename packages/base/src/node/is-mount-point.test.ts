@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { nodeFileSystem } from "./file-system.js";
+import { nodeFileSystem } from "./file-system.ts";
 
 test("a bind mount from the same file system is elsewhere", async ({ skip }) => {
   const parent = mkdtempSync(join(tmpdir(), "kvorum-bind-"));

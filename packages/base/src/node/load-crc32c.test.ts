@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { loadCrc32c } from "./load-crc32c.js";
+import { loadCrc32c } from "./load-crc32c.ts";
 
 const require = createRequire(import.meta.url);
 const portable = require("@node-rs/crc32").crc32c;

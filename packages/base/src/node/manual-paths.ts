@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { packageUrl } from "./this-build.js";
+import { packageUrl } from "./this-build.ts";
 
 const PAGE = /(?<=^|[\s(])docs\/[\w/-]+\.md\b/g;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memoryLimitBytes } from "./memory-limit.js";
+import { memoryLimitBytes } from "./memory-limit.ts";
 
 const NONE = memoryLimitBytes(() => "");
 

@@ -1,5 +1,5 @@
 import { totalmem } from "node:os";
-import { cgroupsOf, type ReadText } from "./cgroups.js";
+import { cgroupsOf, type ReadText } from "./cgroups.ts";
 
 /** Above `memory.high` the kernel throttles the process, so it counts as a limit, as in libuv. */
 const LIMIT_FILES = { 1: ["memory.limit_in_bytes"], 2: ["memory.max", "memory.high"] } as const;

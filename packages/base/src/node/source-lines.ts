@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { isError } from "../message-of.js";
-import { systemCode } from "../system-code.js";
-import { withManualPaths } from "./manual-paths.js";
-import { packageUrl } from "./this-build.js";
+import { isError } from "../message-of.ts";
+import { systemCode } from "../system-code.ts";
+import { withManualPaths } from "./manual-paths.ts";
+import { packageUrl } from "./this-build.ts";
 
 /**
  * Replaces each position in the package's bundles, as in a stack, with its source file and line:

@@ -1,6 +1,6 @@
 import { channel } from "node:diagnostics_channel";
 import { Worker, type WorkerOptions } from "node:worker_threads";
-import { withoutPreloads, withPreloads } from "./host-flags.js";
+import { withoutPreloads, withPreloads } from "./host-flags.ts";
 
 /** The diagnostics channel that is told just before a thread starts. */
 export const BEFORE_THREAD = "kvorum:before-thread";

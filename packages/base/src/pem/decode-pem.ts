@@ -1,5 +1,5 @@
-import { bytesToLatin1 } from "../bytes.js";
-import { normalizePem } from "./normalize-pem.js";
+import { bytesToLatin1 } from "../bytes.ts";
+import { normalizePem } from "./normalize-pem.ts";
 
 export type PemContent = "certificate" | "private key" | "public key" | "revocation list";
 

@@ -1,7 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from "node:crypto";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { expect, test } from "vitest";
-import { decodePem, type PemContent } from "./decode-pem.js";
+import { decodePem, type PemContent } from "./decode-pem.ts";
 
 const rsa = generateKeyPairSync("rsa", { modulusLength: 1024 });
 const ec = generateKeyPairSync("ec", { namedCurve: "P-256" });

@@ -1,4 +1,4 @@
-import { DerTag, derChildren, readDer } from "./der.js";
+import { DerTag, derChildren, readDer } from "./der.ts";
 
 /** A complete block. It may follow the byte order mark of a file that was appended. */
 const BLOCK =

@@ -1,8 +1,8 @@
 import { Writable } from "node:stream";
 // A CommonJS module, of whose exports Node finds only some by name.
 import cliProgress, { Presets, SingleBar } from "cli-progress";
-import { goDuration } from "../text/go-duration.js";
-import { humanBytes } from "../text/human-bytes.js";
+import { goDuration } from "../text/go-duration.ts";
+import { humanBytes } from "../text/human-bytes.ts";
 
 /** An output that may be a terminal. */
 export interface Terminal {

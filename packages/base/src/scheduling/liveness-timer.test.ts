@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { SimulatedClock } from "../sim/simulated-clock.js";
-import { startLivenessTimer } from "./liveness-timer.js";
+import { SimulatedClock } from "../sim/simulated-clock.ts";
+import { startLivenessTimer } from "./liveness-timer.ts";
 
 function waiting(delayMs: number) {
   const clock = new SimulatedClock();

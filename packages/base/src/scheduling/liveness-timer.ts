@@ -1,4 +1,4 @@
-import type { Clock, Timer } from "../clock.js";
+import type { Clock, Timer } from "../clock.ts";
 
 /** Parts of a wait. A pause of the process uses up one of them, however long it is. */
 const PARTS = 4;

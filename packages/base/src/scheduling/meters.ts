@@ -1,6 +1,6 @@
 // Counters of where work waits, by name. They belong to the process, like the event loop that all
 // its members share. A worker thread has its own, which are not exported.
-import type { Clock } from "../clock.js";
+import type { Clock } from "../clock.ts";
 
 /**
  * The values of the label `queue`: what waits, and for what. Requests that wait because their

@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { SimulatedClock } from "../sim/simulated-clock.js";
-import { throttledMs } from "./meters.js";
-import { Pacer } from "./pacer.js";
+import { SimulatedClock } from "../sim/simulated-clock.ts";
+import { throttledMs } from "./meters.ts";
+import { Pacer } from "./pacer.ts";
 
 /** A job of 2 ms steps on one core, beside requests; what each takes, in shares of the limit. */
 function sharesBeside(requests: number, coresMax = 0.5) {

@@ -1,5 +1,5 @@
-import type { Clock } from "../clock.js";
-import { type JobName, throttledMs } from "./meters.js";
+import type { Clock } from "../clock.ts";
+import { type JobName, throttledMs } from "./meters.ts";
 
 /** Target fraction of the CPU quota. Leaves headroom, since Linux enforces it per 100 ms. */
 const QUOTA_FRACTION_MAX = 0.65;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { SimulatedClock } from "../sim/simulated-clock.js";
-import { queueTotals } from "./meters.js";
-import { Semaphore } from "./semaphore.js";
+import { SimulatedClock } from "../sim/simulated-clock.ts";
+import { queueTotals } from "./meters.ts";
+import { Semaphore } from "./semaphore.ts";
 
 const JOB_MS = 100;
 

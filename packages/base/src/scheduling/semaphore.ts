@@ -1,5 +1,5 @@
-import type { Clock } from "../clock.js";
-import { QueueMeter, type QueueName } from "./meters.js";
+import type { Clock } from "../clock.ts";
+import { QueueMeter, type QueueName } from "./meters.ts";
 
 /** A caller that waits. It is `cancelled` once it no longer wants the result. */
 export interface Waiter {

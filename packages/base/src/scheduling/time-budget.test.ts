@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { SimulatedClock } from "../sim/simulated-clock.js";
-import { TimeBudget } from "./time-budget.js";
+import { SimulatedClock } from "../sim/simulated-clock.ts";
+import { TimeBudget } from "./time-budget.ts";
 
 /** `play` runs long works of 40 pieces each, while others take `othersMs` in every turn. */
 function loop() {

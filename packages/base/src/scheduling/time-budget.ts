@@ -1,4 +1,4 @@
-import type { Clock } from "../clock.js";
+import type { Clock } from "../clock.ts";
 
 /** The shortest time slice. Source: about what a write takes on a fast disk. */
 const LEAST_MS = 0.4;

@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { expect, test } from "vitest";
-import { SimulatedClock } from "../sim/simulated-clock.js";
-import { pause } from "./turn.js";
+import { SimulatedClock } from "../sim/simulated-clock.ts";
+import { pause } from "./turn.ts";
 
 test("a pause lasts its delay and leaves no listener", async () => {
   const clock = new SimulatedClock();

@@ -1,4 +1,4 @@
-import type { Clock } from "../clock.js";
+import type { Clock } from "../clock.ts";
 
 /** Yields to the event loop. For work that is cut into chunks. */
 export function turn(clock: Pick<Clock, "soon">): Promise<void> {

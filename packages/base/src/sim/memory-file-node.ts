@@ -1,5 +1,5 @@
-import type { Prng } from "../prng.js";
-import { PAGE_BYTES, PagedBytes } from "./paged-bytes.js";
+import type { Prng } from "../prng.ts";
+import { PAGE_BYTES, PagedBytes } from "./paged-bytes.ts";
 
 /** The unit that a disk writes whole or not at all. */
 export const SECTOR_BYTES = 512;

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { MemoryFileSystem } from "./memory-file-system.js";
-import { SimulatedClock } from "./simulated-clock.js";
-import { fileSystemSuite } from "./test-file-system.js";
+import { MemoryFileSystem } from "./memory-file-system.ts";
+import { SimulatedClock } from "./simulated-clock.ts";
+import { fileSystemSuite } from "./test-file-system.ts";
 
 fileSystemSuite("MemoryFileSystem", async () => ({
   fs: new MemoryFileSystem(),

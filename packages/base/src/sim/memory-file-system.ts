@@ -1,8 +1,8 @@
-import type { Clock } from "../clock.js";
-import type { File, FileStat, FileSystem, OpenMode } from "../fs/file-system.js";
-import { createPrng, type Prng } from "../prng.js";
-import { type FileHost, type FileOperation, MemoryFile } from "./memory-file.js";
-import { MemoryFileNode, type PowerLoss } from "./memory-file-node.js";
+import type { Clock } from "../clock.ts";
+import type { File, FileStat, FileSystem, OpenMode } from "../fs/file-system.ts";
+import { createPrng, type Prng } from "../prng.ts";
+import { type FileHost, type FileOperation, MemoryFile } from "./memory-file.ts";
+import { MemoryFileNode, type PowerLoss } from "./memory-file-node.ts";
 import {
   directoryAt,
   fileAt,
@@ -13,7 +13,7 @@ import {
   parentOf,
   pathParts,
   systemError,
-} from "./memory-tree.js";
+} from "./memory-tree.ts";
 
 /**
  * An error to inject: the next matching operation fails, `times` times (1 when absent). The data of

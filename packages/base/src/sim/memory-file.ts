@@ -1,6 +1,6 @@
-import type { File } from "../fs/file-system.js";
-import type { MemoryFileNode } from "./memory-file-node.js";
-import { systemError } from "./memory-tree.js";
+import type { File } from "../fs/file-system.ts";
+import type { MemoryFileNode } from "./memory-file-node.ts";
+import { systemError } from "./memory-tree.ts";
 
 /** An open handle of the simulated file system. */
 export class MemoryFile implements File {

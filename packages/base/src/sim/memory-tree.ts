@@ -1,4 +1,4 @@
-import { MemoryFileNode } from "./memory-file-node.js";
+import { MemoryFileNode } from "./memory-file-node.ts";
 
 export class MemoryDirectoryNode {
   readonly children = new Map<string, MemoryNode>();

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { SimulatedClock } from "./simulated-clock.js";
+import { SimulatedClock } from "./simulated-clock.ts";
 
 describe("SimulatedClock", () => {
   test("fires timers in order of their time, ties in the order of setting", () => {

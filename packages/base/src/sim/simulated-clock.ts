@@ -1,5 +1,5 @@
-import type { Clock, Timer } from "../clock.js";
-import { nodeClock } from "../node/clock.js";
+import type { Clock, Timer } from "../clock.ts";
+import { nodeClock } from "../node/clock.ts";
 
 interface PendingTimer {
   dueMs: number;

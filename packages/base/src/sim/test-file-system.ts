@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { FileSystem } from "../fs/file-system.js";
+import type { FileSystem } from "../fs/file-system.ts";
 
 export interface SuiteContext {
   readonly fs: FileSystem;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type FuzzTarget, fuzz } from "./fuzz.js";
+import { type FuzzTarget, fuzz } from "./fuzz.ts";
 
 const targetOf = (run: FuzzTarget["run"]): FuzzTarget => ({ name: "toy", inputs: 200, run });
 

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { Worker } from "node:worker_threads";
-import { messageOf } from "../message-of.js";
-import { Mutator } from "./mutator.js";
+import { messageOf } from "../message-of.ts";
+import { Mutator } from "./mutator.ts";
 
 const MIB = 1024 * 1024;
 /** No input is longer than a few megabytes, so a larger Buffer has trusted a length in it. */

@@ -1,4 +1,4 @@
-export { FUZZ_TIMEOUT_MS, fuzz } from "./fuzz.js";
-export { intoThreads } from "./into-threads.js";
-export { type IntegerField, Mutator, varint } from "./mutator.js";
-export { reservePort, reserveUrl } from "./reserve-port.js";
+export { FUZZ_TIMEOUT_MS, fuzz } from "./fuzz.ts";
+export { intoThreads } from "./into-threads.ts";
+export { type IntegerField, Mutator, varint } from "./mutator.ts";
+export { reservePort, reserveUrl } from "./reserve-port.ts";

@@ -1,5 +1,5 @@
-import { createPrng, type Prng } from "../prng.js";
-import { varintEnd, varintSize64, varintValue64, writeVarint64 } from "../varint.js";
+import { createPrng, type Prng } from "../prng.ts";
+import { varintEnd, varintSize64, varintValue64, writeVarint64 } from "../varint.ts";
 
 /** Limits of integer types, of varints and of doubles are near these powers of two. */
 const BOUNDARY_BITS = [0, 1, 3, 7, 8, 14, 15, 16, 20, 24, 26, 28, 29, 30, 31, 32, 48, 53, 63, 64];

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { reservePort } from "./reserve-port.js";
+import { reservePort } from "./reserve-port.ts";
 
 const BUILT = new URL("../../dist/testing/reserve-port.js", import.meta.url).href;
 

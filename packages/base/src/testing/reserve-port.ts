@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { systemCode } from "../system-code.js";
+import { systemCode } from "../system-code.ts";
 
 /**
  * Below the ephemeral ports (Linux from 32768, macOS from 49152), so the kernel never assigns one to

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isPeerUrl } from "./addresses.js";
+import { isPeerUrl } from "./addresses.ts";
 
 test.each([
   "http://10.0.0.3:2380",

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeText } from "./decode-text.js";
+import { decodeText } from "./decode-text.ts";
 
 const TEXT = "name: büro 😀\nlog-level: info\n";
 

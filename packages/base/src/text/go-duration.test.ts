@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { goDuration } from "./go-duration.js";
+import { goDuration } from "./go-duration.ts";
 
 test.each([
   [0, "0s"],

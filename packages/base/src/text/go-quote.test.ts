@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import { expect, test } from "vitest";
-import { goQuote, runeSize } from "./go-quote.js";
+import { goQuote, runeSize } from "./go-quote.ts";
 
 test.each([
   ["foo", '"foo"'],

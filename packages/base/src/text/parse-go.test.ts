@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { parseGoDuration, parseGoInteger } from "./parse-go.js";
+import { parseGoDuration, parseGoInteger } from "./parse-go.ts";
 
 describe("Go's text forms", () => {
   it.each([

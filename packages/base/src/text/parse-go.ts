@@ -1,4 +1,4 @@
-import { goQuote } from "./go-quote.js";
+import { goQuote } from "./go-quote.ts";
 
 /** Parsers for the value syntax of Go's standard library, which etcd's flags and tools use. */
 

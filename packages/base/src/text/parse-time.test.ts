@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { parseTime } from "./parse-time.js";
+import { parseTime } from "./parse-time.ts";
 
 const NOON = Date.UTC(2027, 0, 3, 12);
 const parse = (text: string) => parseTime(text, { withoutZone: "refuse" });

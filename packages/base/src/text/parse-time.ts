@@ -1,4 +1,4 @@
-import { parseDurationWithDays } from "./parse-go.js";
+import { parseDurationWithDays } from "./parse-go.ts";
 
 export type ParsedTime =
   /** `timeMs` counts from the Unix epoch. `isLocal` says that the text named no zone. */

@@ -1,12 +1,12 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
-import { asClientError, ClientError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import type { Bytes } from "../kv/ops.js";
-import { type Comparison, op } from "../kv/txn.js";
-import { owned } from "../owned.js";
-import type { KeyValue, ResponseHeader } from "../responses.js";
-import { withPatience } from "../retry/retries.js";
-import { retryOnOverload } from "../retry/retry-on-overload.js";
+import { asClientError, ClientError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import type { Bytes } from "../kv/ops.ts";
+import { type Comparison, op } from "../kv/txn.ts";
+import { owned } from "../owned.ts";
+import type { KeyValue, ResponseHeader } from "../responses.ts";
+import { withPatience } from "../retry/retries.ts";
+import { retryOnOverload } from "../retry/retry-on-overload.ts";
 import {
   abortable,
   FIRST,
@@ -14,8 +14,8 @@ import {
   needsNewRead,
   type Place,
   withoutDeadline,
-} from "./key-queue.js";
-import { type RecipeClient, Session, type SessionOptions } from "./session.js";
+} from "./key-queue.ts";
+import { type RecipeClient, Session, type SessionOptions } from "./session.ts";
 
 const { DELETE } = mvccpb.Event_EventType;
 

@@ -2,9 +2,9 @@ import { PassThrough } from "node:stream";
 import { mvccpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import { KeyQueue } from "./key-queue.js";
-import type { RecipeClient } from "./session.js";
+import { limits } from "../limits.ts";
+import { KeyQueue } from "./key-queue.ts";
+import type { RecipeClient } from "./session.ts";
 
 test("when the one before gives up, a client waits for the one who holds the lock", async () => {
   const before = ["l/holds", "l/gives-up"];

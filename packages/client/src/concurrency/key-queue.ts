@@ -1,15 +1,15 @@
 import { apiErrorText, mvccpb } from "@kvorum/api";
 import { type Clock, lastingCopy, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { ClientError, canceledError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { type Bytes, type GetOptions, toBytes } from "../kv/ops.js";
-import { limits } from "../limits.js";
-import type { ResponseHeader } from "../responses.js";
-import { withHedging } from "../retry/hedged.js";
-import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
-import type { RecipeClient } from "./session.js";
+import { ClientError, canceledError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { type Bytes, type GetOptions, toBytes } from "../kv/ops.ts";
+import { limits } from "../limits.ts";
+import type { ResponseHeader } from "../responses.ts";
+import { withHedging } from "../retry/hedged.ts";
+import { retryOnOverload } from "../retry/retry-on-overload.ts";
+import { listenForAbort, stopListening } from "../transport/listen-for-abort.ts";
+import type { RecipeClient } from "./session.ts";
 
 const { DELETE } = mvccpb.Event_EventType;
 

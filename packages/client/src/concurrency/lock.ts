@@ -1,11 +1,11 @@
-import type { Bytes } from "../kv/ops.js";
-import { type Comparison, compare, op } from "../kv/txn.js";
-import { owned } from "../owned.js";
-import type { ResponseHeader } from "../responses.js";
-import { withPatience } from "../retry/retries.js";
-import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { FIRST, KeyQueue, type Place } from "./key-queue.js";
-import { type RecipeClient, Session, type SessionOptions } from "./session.js";
+import type { Bytes } from "../kv/ops.ts";
+import { type Comparison, compare, op } from "../kv/txn.ts";
+import { owned } from "../owned.ts";
+import type { ResponseHeader } from "../responses.ts";
+import { withPatience } from "../retry/retries.ts";
+import { retryOnOverload } from "../retry/retry-on-overload.ts";
+import { FIRST, KeyQueue, type Place } from "./key-queue.ts";
+import { type RecipeClient, Session, type SessionOptions } from "./session.ts";
 
 type Acquisition = Pick<Lock, "key" | "createRevision" | "header">;
 

@@ -1,21 +1,21 @@
 import { nodeClock } from "@kvorum/base/node";
-import { asClientError, type ClientError, leaseNotFound } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { refuseFence } from "../fence.js";
-import type { Kv } from "../kv/kv.js";
-import type { Bytes } from "../kv/ops.js";
-import { type Comparison, compare } from "../kv/txn.js";
-import type { Lease } from "../lease/lease.js";
-import type { LeaseKeepAlive } from "../lease/lease-keep-alive.js";
-import { limits } from "../limits.js";
-import { backOff } from "../retry/back-off.js";
-import { withHedging } from "../retry/hedged.js";
-import { isTransientRefusal, withPatience } from "../retry/retries.js";
-import { retryOnOverload } from "../retry/retry-on-overload.js";
-import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
-import { unlessAborted } from "../transport/unless-aborted.js";
-import type { WatchOptions } from "../watch/watch.js";
-import type { Watcher } from "../watch/watcher.js";
+import { asClientError, type ClientError, leaseNotFound } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { refuseFence } from "../fence.ts";
+import type { Kv } from "../kv/kv.ts";
+import type { Bytes } from "../kv/ops.ts";
+import { type Comparison, compare } from "../kv/txn.ts";
+import type { Lease } from "../lease/lease.ts";
+import type { LeaseKeepAlive } from "../lease/lease-keep-alive.ts";
+import { limits } from "../limits.ts";
+import { backOff } from "../retry/back-off.ts";
+import { withHedging } from "../retry/hedged.ts";
+import { isTransientRefusal, withPatience } from "../retry/retries.ts";
+import { retryOnOverload } from "../retry/retry-on-overload.ts";
+import { listenForAbort, stopListening } from "../transport/listen-for-abort.ts";
+import { unlessAborted } from "../transport/unless-aborted.ts";
+import type { WatchOptions } from "../watch/watch.ts";
+import type { Watcher } from "../watch/watcher.ts";
 
 export interface SessionOptions {
   /** How many seconds the lock's or candidate's key outlives a client that is gone. Default: 60. */

@@ -1,8 +1,8 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { expect, onTestFinished, test } from "vitest";
-import { Client } from "../client.js";
-import { headerAt, startFakeServer } from "../test-support.js";
-import { compare } from "./txn.js";
+import { Client } from "../client.ts";
+import { headerAt, startFakeServer } from "../test-support.ts";
+import { compare } from "./txn.ts";
 
 /** Real servers are in tests/e2e/client-transact.slow.test.ts. */
 

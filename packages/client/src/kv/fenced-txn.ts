@@ -1,10 +1,10 @@
 import { Status } from "@kvorum/grpc/wire";
-import { ClientError, statusError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { hasFence } from "../fence.js";
-import { Deadline } from "../retry/deadline.js";
-import type { Kv } from "./kv.js";
-import { wrongType } from "./ops.js";
+import { ClientError, statusError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { hasFence } from "../fence.ts";
+import { Deadline } from "../retry/deadline.ts";
+import type { Kv } from "./kv.ts";
+import { wrongType } from "./ops.ts";
 import {
   type Comparison,
   type Op,
@@ -13,7 +13,7 @@ import {
   type TxnResult,
   txnRequest,
   withResults,
-} from "./txn.js";
+} from "./txn.ts";
 
 /** Options of a call that writes keys. */
 export interface WriteOptions extends CallOptions {

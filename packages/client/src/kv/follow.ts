@@ -1,11 +1,11 @@
-import { ClientError, type RefusalName } from "../client-error.js";
-import { owned } from "../owned.js";
-import type { KeyValue } from "../responses.js";
-import { withPatience } from "../retry/retries.js";
-import { type Change, changesOf } from "../watch/change.js";
-import type { Watcher } from "../watch/watcher.js";
-import type { Keyspace } from "./keyspace.js";
-import type { Bytes } from "./ops.js";
+import { ClientError, type RefusalName } from "../client-error.ts";
+import { owned } from "../owned.ts";
+import type { KeyValue } from "../responses.ts";
+import { withPatience } from "../retry/retries.ts";
+import { type Change, changesOf } from "../watch/change.ts";
+import type { Watcher } from "../watch/watcher.ts";
+import type { Keyspace } from "./keyspace.ts";
+import type { Bytes } from "./ops.ts";
 
 /** All keys of a prefix at one revision. They replace all that came before. */
 export interface Listing {

@@ -1,7 +1,7 @@
 import { apiErrorText, type etcdserverpb, type mvccpb } from "@kvorum/api";
 import { lastingCopy, prefixEnd } from "@kvorum/base";
-import { ClientError } from "../client-error.js";
-import { type Bytes, toBytes } from "./ops.js";
+import { ClientError } from "../client-error.ts";
+import { type Bytes, toBytes } from "./ops.ts";
 
 interface KeyRange {
   readonly key: Uint8Array;

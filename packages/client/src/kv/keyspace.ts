@@ -1,17 +1,17 @@
-import { Election } from "../concurrency/election.js";
-import { type Lock, lock, tryLock } from "../concurrency/lock.js";
-import type { SessionOptions } from "../concurrency/session.js";
-import { Lease } from "../lease/lease.js";
-import type { LeaseKeeper } from "../lease/lease-keeper.js";
-import type { Transport } from "../transport/transport.js";
-import type { Change } from "../watch/change.js";
-import { Watch, type WatchOptions } from "../watch/watch.js";
-import type { WatchHubs } from "../watch/watch-hubs.js";
-import type { Watcher } from "../watch/watcher.js";
-import { type FollowOptions, follow, type Listing, type Revision } from "./follow.js";
-import type { KeyPrefix } from "./key-prefix.js";
-import { Kv } from "./kv.js";
-import type { Bytes } from "./ops.js";
+import { Election } from "../concurrency/election.ts";
+import { type Lock, lock, tryLock } from "../concurrency/lock.ts";
+import type { SessionOptions } from "../concurrency/session.ts";
+import { Lease } from "../lease/lease.ts";
+import type { LeaseKeeper } from "../lease/lease-keeper.ts";
+import type { Transport } from "../transport/transport.ts";
+import type { Change } from "../watch/change.ts";
+import { Watch, type WatchOptions } from "../watch/watch.ts";
+import type { WatchHubs } from "../watch/watch-hubs.ts";
+import type { Watcher } from "../watch/watcher.ts";
+import { type FollowOptions, follow, type Listing, type Revision } from "./follow.ts";
+import type { KeyPrefix } from "./key-prefix.ts";
+import { Kv } from "./kv.ts";
+import type { Bytes } from "./ops.ts";
 
 /** @internal What all key spaces of a client share. */
 export interface KeyspaceParts {

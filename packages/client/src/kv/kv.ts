@@ -5,20 +5,20 @@ import {
   encodeRangeRequest,
   etcdserverpb,
 } from "@kvorum/api";
-import type { CallOptions } from "../client-options.js";
-import { hasFence } from "../fence.js";
-import { owned, ownedFields } from "../owned.js";
+import type { CallOptions } from "../client-options.ts";
+import { hasFence } from "../fence.ts";
+import { owned, ownedFields } from "../owned.ts";
 import {
   type CompactResponse,
   type DeleteResponse,
   type GetResponse,
   type PutResponse,
   received,
-} from "../responses.js";
-import { method } from "../transport/method.js";
-import type { Transport } from "../transport/transport.js";
-import { fencedTxn, takeFence, type WriteOptions } from "./fenced-txn.js";
-import type { KeyPrefix } from "./key-prefix.js";
+} from "../responses.ts";
+import { method } from "../transport/method.ts";
+import type { Transport } from "../transport/transport.ts";
+import { fencedTxn, takeFence, type WriteOptions } from "./fenced-txn.ts";
+import type { KeyPrefix } from "./key-prefix.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -30,9 +30,9 @@ import {
   readJson,
   toBytes,
   writeJson,
-} from "./ops.js";
-import { type PagesOptions, pagesOf } from "./pages.js";
-import { type Transaction, type TransactOptions, transact } from "./transact.js";
+} from "./ops.ts";
+import { type PagesOptions, pagesOf } from "./pages.ts";
+import { type Transaction, type TransactOptions, transact } from "./transact.ts";
 import {
   type Comparison,
   isReadOnly,
@@ -42,8 +42,8 @@ import {
   type TxnResult,
   txnRequest,
   withResults,
-} from "./txn.js";
-import { ofOneKey, type Updated, type Updater, update } from "./update.js";
+} from "./txn.ts";
+import { ofOneKey, type Updated, type Updater, update } from "./update.ts";
 
 const { KVDefinition } = etcdserverpb;
 const RANGE = {

@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import { Auth } from "../auth.js";
-import { startFakeServer } from "../test-support.js";
-import { Transport } from "../transport/transport.js";
-import { keyRange, rangeRequest } from "./ops.js";
-import { compare, op } from "./txn.js";
+import { Auth } from "../auth.ts";
+import { startFakeServer } from "../test-support.ts";
+import { Transport } from "../transport/transport.ts";
+import { keyRange, rangeRequest } from "./ops.ts";
+import { compare, op } from "./txn.ts";
 
 const hex = (range: { key: Uint8Array; rangeEnd: Uint8Array }) =>
   [range.key, range.rangeEnd].map((bytes) => Buffer.from(bytes).toString("hex"));

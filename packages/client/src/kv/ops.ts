@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { asBuffer, goQuote, messageOf, prefixEnd, utf8 } from "@kvorum/base";
 import { warnOfMisuse } from "@kvorum/base/node";
-import { ClientError } from "../client-error.js";
-import type { KeyValue } from "../responses.js";
+import { ClientError } from "../client-error.ts";
+import type { KeyValue } from "../responses.ts";
 
 const { DeleteRangeRequest } = etcdserverpb;
 const { RangeRequest_SortOrder, RangeRequest_SortTarget } = etcdserverpb;

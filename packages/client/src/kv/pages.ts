@@ -1,9 +1,9 @@
-import { ClientError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import type { GetResponse } from "../responses.js";
-import type { Kv } from "./kv.js";
-import { type Bytes, type GetOptions, keyRange } from "./ops.js";
+import { ClientError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import type { GetResponse } from "../responses.ts";
+import type { Kv } from "./kv.ts";
+import { type Bytes, type GetOptions, keyRange } from "./ops.ts";
 
 export interface PagesOptions extends Pick<GetOptions, "revision" | "keysOnly">, CallOptions {
   /** Keys of a page. By default pages grow until they have some megabytes. */

@@ -1,10 +1,10 @@
 import { bytesToLatin1 } from "@kvorum/base";
-import { asClientError, type ClientError } from "../client-error.js";
-import { limits } from "../limits.js";
-import type { KeyValue } from "../responses.js";
-import type { Deadline } from "../retry/deadline.js";
-import type { Kv } from "./kv.js";
-import { type Comparison, compare, op } from "./txn.js";
+import { asClientError, type ClientError } from "../client-error.ts";
+import { limits } from "../limits.ts";
+import type { KeyValue } from "../responses.ts";
+import type { Deadline } from "../retry/deadline.ts";
+import type { Kv } from "./kv.ts";
+import { type Comparison, compare, op } from "./txn.ts";
 
 /** Undefined if the key does not exist. */
 type Pair = KeyValue | undefined;

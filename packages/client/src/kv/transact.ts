@@ -1,14 +1,14 @@
 import { bytesToLatin1, lastingCopy } from "@kvorum/base";
-import { ClientError } from "../client-error.js";
-import { refuseFence } from "../fence.js";
-import { limits } from "../limits.js";
-import { backOff } from "../retry/back-off.js";
-import { Deadline } from "../retry/deadline.js";
-import { takeFence, type WriteOptions, withLimitNamed } from "./fenced-txn.js";
-import type { Kv } from "./kv.js";
-import { type Bytes, type PutOptions, readJson, toBytes, writeJson } from "./ops.js";
-import { ReadSet } from "./read-set.js";
-import { type Comparison, op } from "./txn.js";
+import { ClientError } from "../client-error.ts";
+import { refuseFence } from "../fence.ts";
+import { limits } from "../limits.ts";
+import { backOff } from "../retry/back-off.ts";
+import { Deadline } from "../retry/deadline.ts";
+import { takeFence, type WriteOptions, withLimitNamed } from "./fenced-txn.ts";
+import type { Kv } from "./kv.ts";
+import { type Bytes, type PutOptions, readJson, toBytes, writeJson } from "./ops.ts";
+import { ReadSet } from "./read-set.ts";
+import { type Comparison, op } from "./txn.ts";
 
 /** `timeoutMs` and `signal` hold for the whole call, with all its attempts. */
 export type TransactOptions = WriteOptions;

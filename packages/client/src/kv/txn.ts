@@ -1,14 +1,14 @@
 import { etcdserverpb } from "@kvorum/api";
-import { ClientError } from "../client-error.js";
-import { refuseFence } from "../fence.js";
-import { owned, ownedFields } from "../owned.js";
+import { ClientError } from "../client-error.ts";
+import { refuseFence } from "../fence.ts";
+import { owned, ownedFields } from "../owned.ts";
 import {
   type DeleteResponse,
   type GetResponse,
   type PutResponse,
   received,
   type TxnResponse,
-} from "../responses.js";
+} from "../responses.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -22,7 +22,7 @@ import {
   rangeRequest,
   toBytes,
   writeJson,
-} from "./ops.js";
+} from "./ops.ts";
 
 const { Compare_CompareResult, Compare_CompareTarget } = etcdserverpb;
 

@@ -1,8 +1,8 @@
-import { ClientError } from "../client-error.js";
-import { owned } from "../owned.js";
-import type { Kv } from "./kv.js";
-import type { Bytes } from "./ops.js";
-import { type Transaction, type TransactOptions, transact } from "./transact.js";
+import { ClientError } from "../client-error.ts";
+import { owned } from "../owned.ts";
+import type { Kv } from "./kv.ts";
+import type { Bytes } from "./ops.ts";
+import { type Transaction, type TransactOptions, transact } from "./transact.ts";
 
 /** What the function of an update returns to delete a key. */
 export const DELETE: unique symbol = Symbol.for("kvorum.delete");

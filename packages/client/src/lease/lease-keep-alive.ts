@@ -1,6 +1,6 @@
-import type { ClientError } from "../client-error.js";
-import type { LeaseKeepAliveResponse } from "../responses.js";
-import type { KeepListener, LeaseKeeper } from "./lease-keeper.js";
+import type { ClientError } from "../client-error.ts";
+import type { LeaseKeepAliveResponse } from "../responses.ts";
+import type { KeepListener, LeaseKeeper } from "./lease-keeper.ts";
 
 /**
  * Keeps one lease alive, whether or not you iterate over it. Iterating yields the newest renewals

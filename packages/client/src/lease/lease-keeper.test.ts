@@ -2,8 +2,8 @@ import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { Client } from "../client.js";
-import { breakStream, headerAt, startFakeServer } from "../test-support.js";
+import { Client } from "../client.ts";
+import { breakStream, headerAt, startFakeServer } from "../test-support.ts";
 
 const { LeaseKeepAliveResponse } = etcdserverpb;
 const closers: (() => void)[] = [];

@@ -2,12 +2,12 @@ import { etcdserverpb } from "@kvorum/api";
 import type { Timer } from "@kvorum/base";
 import { Fifo } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
-import { type ClientError, closedError, leaseNotFound, statusError } from "../client-error.js";
-import { limits } from "../limits.js";
-import { type LeaseKeepAliveResponse, received } from "../responses.js";
-import { ReconnectingStream } from "../retry/reconnecting-stream.js";
-import { method, whyUnsendable } from "../transport/method.js";
-import type { Transport } from "../transport/transport.js";
+import { type ClientError, closedError, leaseNotFound, statusError } from "../client-error.ts";
+import { limits } from "../limits.ts";
+import { type LeaseKeepAliveResponse, received } from "../responses.ts";
+import { ReconnectingStream } from "../retry/reconnecting-stream.ts";
+import { method, whyUnsendable } from "../transport/method.ts";
+import type { Transport } from "../transport/transport.ts";
 
 const { LeaseDefinition } = etcdserverpb;
 const KEEP_ALIVE = method(LeaseDefinition, LeaseDefinition.methods.leaseKeepAlive);

@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
 import { warnOfMisuse } from "@kvorum/base/node";
-import { canceledError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { refuseFence } from "../fence.js";
-import type { KeyPrefix } from "../kv/key-prefix.js";
-import { millisecondsOrNone } from "../milliseconds.js";
+import { canceledError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { refuseFence } from "../fence.ts";
+import type { KeyPrefix } from "../kv/key-prefix.ts";
+import { millisecondsOrNone } from "../milliseconds.ts";
 import {
   type LeaseGrantResponse,
   type LeaseKeepAliveResponse,
@@ -12,12 +12,12 @@ import {
   type LeaseRevokeResponse,
   type LeaseTimeToLiveResponse,
   received,
-} from "../responses.js";
-import { method } from "../transport/method.js";
-import type { Transport } from "../transport/transport.js";
-import { unlessAborted } from "../transport/unless-aborted.js";
-import { LeaseKeepAlive } from "./lease-keep-alive.js";
-import type { KeepListener, LeaseKeeper } from "./lease-keeper.js";
+} from "../responses.ts";
+import { method } from "../transport/method.ts";
+import type { Transport } from "../transport/transport.ts";
+import { unlessAborted } from "../transport/unless-aborted.ts";
+import { LeaseKeepAlive } from "./lease-keep-alive.ts";
+import type { KeepListener, LeaseKeeper } from "./lease-keeper.ts";
 
 const { LeaseDefinition } = etcdserverpb;
 const { methods } = LeaseDefinition;

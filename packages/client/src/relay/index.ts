@@ -1,3 +1,3 @@
-export type { CallStream, InProcessCarrier, StreamOwner } from "../transport/carrier.js";
-export { readMetrics } from "./read-metrics.js";
-export { Relay, type RelayedStream } from "./relay.js";
+export type { CallStream, InProcessCarrier, StreamOwner } from "../transport/carrier.ts";
+export { readMetrics } from "./read-metrics.ts";
+export { Relay, type RelayedStream } from "./relay.ts";

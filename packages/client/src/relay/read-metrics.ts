@@ -9,10 +9,10 @@ import {
   systemTrustContext,
   warnOfMisuse,
 } from "@kvorum/base/node";
-import { ClientError } from "../client-error.js";
-import type { TlsOptions } from "../client-options.js";
-import { parseEndpoint } from "../transport/endpoint.js";
-import { CA_ADVICE, prepareTls, reloadTls } from "../transport/prepare-tls.js";
+import { ClientError } from "../client-error.ts";
+import type { TlsOptions } from "../client-options.ts";
+import { parseEndpoint } from "../transport/endpoint.ts";
+import { CA_ADVICE, prepareTls, reloadTls } from "../transport/prepare-tls.ts";
 
 /** Ten times the size of a typical /metrics response. */
 const RESPONSE_BYTES_MAX = 8 * 1024 ** 2;

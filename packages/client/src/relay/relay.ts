@@ -1,10 +1,10 @@
-import { asClientError, type ClientError } from "../client-error.js";
-import type { ClientOptions } from "../client-options.js";
-import type { Safety } from "../retry/retries.js";
-import type { GrpcCall } from "../transport/grpc-call.js";
-import type { Method } from "../transport/method.js";
-import { Transport } from "../transport/transport.js";
-import { readMetrics } from "./read-metrics.js";
+import { asClientError, type ClientError } from "../client-error.ts";
+import type { ClientOptions } from "../client-options.ts";
+import type { Safety } from "../retry/retries.ts";
+import type { GrpcCall } from "../transport/grpc-call.ts";
+import type { Method } from "../transport/method.ts";
+import { Transport } from "../transport/transport.ts";
+import { readMetrics } from "./read-metrics.ts";
 
 /** A call that is forwarded for another client. */
 export interface RelayedCall {

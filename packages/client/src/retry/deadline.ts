@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
-import { canceledError, deadlineError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { milliseconds } from "../milliseconds.js";
-import { unlessAborted } from "../transport/unless-aborted.js";
+import { canceledError, deadlineError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { milliseconds } from "../milliseconds.ts";
+import { unlessAborted } from "../transport/unless-aborted.ts";
 
 /** The one `timeoutMs` and `signal` of a call that consists of several requests. */
 export class Deadline {

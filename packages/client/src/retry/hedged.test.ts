@@ -1,10 +1,10 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { ClientError } from "../client-error.js";
-import type { Call } from "../transport/call.js";
-import type { Channel } from "../transport/channel.js";
-import type { Connections } from "../transport/connections.js";
-import { hedged } from "./hedged.js";
+import { ClientError } from "../client-error.ts";
+import type { Call } from "../transport/call.ts";
+import type { Channel } from "../transport/channel.ts";
+import type { Connections } from "../transport/connections.ts";
+import { hedged } from "./hedged.ts";
 
 const TIMED_OUT = new ClientError("UNAVAILABLE", "etcdserver: request timed out");
 const BUSY = new ClientError("RESOURCE_EXHAUSTED", "etcdserver: too many requests");

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { asClientError, type ClientError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import type { Call } from "../transport/call.js";
-import type { Channel } from "../transport/channel.js";
-import type { Connections } from "../transport/connections.js";
-import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
-import { isTransientRefusal, mayRetry } from "./retries.js";
+import { asClientError, type ClientError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import type { Call } from "../transport/call.ts";
+import type { Channel } from "../transport/channel.ts";
+import type { Connections } from "../transport/connections.ts";
+import { listenForAbort, stopListening } from "../transport/listen-for-abort.ts";
+import { isTransientRefusal, mayRetry } from "./retries.ts";
 
 const IS_HEDGED = Symbol("is hedged");
 

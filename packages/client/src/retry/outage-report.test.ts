@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { Client } from "../client.js";
-import { breakStream, headerAt, startFakeServer } from "../test-support.js";
+import { Client } from "../client.ts";
+import { breakStream, headerAt, startFakeServer } from "../test-support.ts";
 
 test.each(["it responds", "the client is closed"])(
   "a watch that stays down is reported until %s",

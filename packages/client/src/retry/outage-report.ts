@@ -1,6 +1,6 @@
 import type { Timer } from "@kvorum/base";
-import { limits } from "../limits.js";
-import type { Transport } from "../transport/transport.js";
+import { limits } from "../limits.ts";
+import type { Transport } from "../transport/transport.ts";
 
 /**
  * Warns about a stream that stays down. It is retried forever, so no failing call would show it.

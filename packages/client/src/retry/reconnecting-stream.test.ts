@@ -2,16 +2,16 @@ import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { Client } from "../client.js";
-import type { ClientOptions } from "../client-options.js";
-import { Session } from "../concurrency/session.js";
+import { Client } from "../client.ts";
+import type { ClientOptions } from "../client-options.ts";
+import { Session } from "../concurrency/session.ts";
 import {
   breakStream,
   deadEndpoint,
   type FakeHandlers,
   headerAt,
   startFakeServer,
-} from "../test-support.js";
+} from "../test-support.ts";
 
 const { LeaseGrantResponse, LeaseRevokeResponse, RangeResponse } = etcdserverpb;
 const range: FakeHandlers["range"] = (_call, done) => done(null, RangeResponse.create());

@@ -1,12 +1,12 @@
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Timer } from "@kvorum/base";
-import { asClientError, ClientError } from "../client-error.js";
-import { limits } from "../limits.js";
-import type { GrpcCall } from "../transport/grpc-call.js";
-import type { Method } from "../transport/method.js";
-import type { Transport } from "../transport/transport.js";
-import { OutageReport } from "./outage-report.js";
-import { isTransientRefusal } from "./retries.js";
+import { asClientError, ClientError } from "../client-error.ts";
+import { limits } from "../limits.ts";
+import type { GrpcCall } from "../transport/grpc-call.ts";
+import type { Method } from "../transport/method.ts";
+import type { Transport } from "../transport/transport.ts";
+import { OutageReport } from "./outage-report.ts";
+import { isTransientRefusal } from "./retries.ts";
 
 export interface ReconnectingStreamUser<Response> {
   /** The longest wait before the next stream. */

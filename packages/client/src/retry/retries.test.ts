@@ -2,9 +2,9 @@ import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Client } from "../client.js";
-import { limits } from "../limits.js";
-import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "../test-support.js";
+import { Client } from "../client.ts";
+import { limits } from "../limits.ts";
+import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "../test-support.ts";
 
 const { PutResponse, RangeResponse, TxnResponse, WatchResponse } = etcdserverpb;
 const NO_LEADER = { code: status.UNAVAILABLE, details: "etcdserver: no leader" };

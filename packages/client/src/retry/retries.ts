@@ -1,7 +1,7 @@
 // The retry policy for failed requests.
 import { Status } from "@kvorum/grpc/wire";
-import { type ClientError, deadlineError } from "../client-error.js";
-import type { CallOptions } from "../client-options.js";
+import { type ClientError, deadlineError } from "../client-error.ts";
+import type { CallOptions } from "../client-options.ts";
 
 /**
  * Whether a failed request may be retried. A "read" is retried whenever its server was unavailable.

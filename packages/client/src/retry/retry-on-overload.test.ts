@@ -1,8 +1,8 @@
 import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { expect, onTestFinished, test } from "vitest";
-import { Client } from "../client.js";
-import { headerAt, startFakeServer } from "../test-support.js";
+import { Client } from "../client.ts";
+import { headerAt, startFakeServer } from "../test-support.ts";
 
 const { LeaseGrantResponse, LeaseRevokeResponse, PutResponse, RangeResponse, TxnResponse } =
   etcdserverpb;

@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
-import { asClientError } from "../client-error.js";
-import { limits } from "../limits.js";
-import { backOff } from "./back-off.js";
-import { isTransientRefusal } from "./retries.js";
+import { asClientError } from "../client-error.ts";
+import { limits } from "../limits.ts";
+import { backOff } from "./back-off.ts";
+import { isTransientRefusal } from "./retries.ts";
 
 /**
  * Retries a lock or election call while the member rejects it as overloaded or drops the proposal.

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { RetryThrottle } from "./retry-throttle.js";
+import { limits } from "../limits.ts";
+import { RetryThrottle } from "./retry-throttle.ts";
 
 test("after a burst calls pass one by one, by their time left, or at their deadline", async () => {
   const clock = new SimulatedClock();

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { TIMER_MS_MAX } from "@kvorum/base/node";
-import { limits } from "../limits.js";
-import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
+import { limits } from "../limits.ts";
+import { listenForAbort, stopListening } from "../transport/listen-for-abort.ts";
 
 /**
  * Throttles a client's retries. Without a leader every call is refused at once, and a few hundred

@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
-import { asClientError, type ClientError } from "../client-error.js";
-import type { AuthOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import { ownedFields } from "../owned.js";
-import { type Method, method } from "./method.js";
+import { asClientError, type ClientError } from "../client-error.ts";
+import type { AuthOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import { ownedFields } from "../owned.ts";
+import { type Method, method } from "./method.ts";
 
 const { AuthDefinition } = etcdserverpb;
 const AUTHENTICATE = method(AuthDefinition, AuthDefinition.methods.authenticate);

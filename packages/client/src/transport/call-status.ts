@@ -3,7 +3,7 @@
 import { constants, type IncomingHttpHeaders } from "node:http2";
 import { unescape as percentDecode } from "node:querystring";
 import { Status } from "@kvorum/grpc/wire";
-import { type ClientError, deadlineError, statusError } from "../client-error.js";
+import { type ClientError, deadlineError, statusError } from "../client-error.ts";
 
 /** The status that a server has sent. */
 export function statusOfTrailers(trailers: IncomingHttpHeaders): { code: number; message: string } {

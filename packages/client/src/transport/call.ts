@@ -1,5 +1,5 @@
-import type { Metadata } from "./carrier.js";
-import type { Channel } from "./channel.js";
+import type { Metadata } from "./carrier.ts";
+import type { Channel } from "./channel.ts";
 
 /** The state of a call in flight, across all its attempts. */
 export interface Call {

@@ -1,7 +1,7 @@
 // The boundary between a call and what carries its encoded messages. There are two carriers: an
 // HTTP/2 connection, and a member in the same process.
 import type { IncomingHttpHeaders } from "node:http2";
-import type { ClientError } from "../client-error.js";
+import type { ClientError } from "../client-error.ts";
 
 /** Header names, in lower case, with their values. */
 export type Metadata = Readonly<Record<string, string>>;

@@ -1,9 +1,9 @@
-import { closedError } from "../client-error.js";
-import type { ClientOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import type { InProcessCarrier } from "./carrier.js";
-import { GrpcCall, type GrpcCallOptions, type MessageLimits } from "./grpc-call.js";
-import type { Method } from "./method.js";
+import { closedError } from "../client-error.ts";
+import type { ClientOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import type { InProcessCarrier } from "./carrier.ts";
+import { GrpcCall, type GrpcCallOptions, type MessageLimits } from "./grpc-call.ts";
+import type { Method } from "./method.ts";
 
 export type ChannelState = "idle" | "dialing" | "ready" | "failed" | "closed";
 

@@ -5,10 +5,10 @@ import type { AddressInfo } from "node:net";
 import { setTimeout } from "node:timers/promises";
 import { rootCertificates } from "node:tls";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Client } from "../client.js";
-import type { TlsOptions } from "../client-options.js";
-import { deadEndpoint } from "../test-support.js";
-import { Connections } from "./connections.js";
+import { Client } from "../client.ts";
+import type { TlsOptions } from "../client-options.ts";
+import { deadEndpoint } from "../test-support.ts";
+import { Connections } from "./connections.ts";
 
 const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
 const pem = privateKey.export({ type: "pkcs8", format: "pem" }).toString();

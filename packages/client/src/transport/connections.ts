@@ -1,14 +1,14 @@
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { ClientError, closedError } from "../client-error.js";
-import type { ClientOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import { ownedFields } from "../owned.js";
-import type { Call } from "./call.js";
-import { type Channel, InProcessChannel } from "./channel.js";
-import { type Endpoint, parseEndpoint } from "./endpoint.js";
-import { Http2Channel } from "./http2-channel.js";
-import type { Method } from "./method.js";
+import { ClientError, closedError } from "../client-error.ts";
+import type { ClientOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import { ownedFields } from "../owned.ts";
+import type { Call } from "./call.ts";
+import { type Channel, InProcessChannel } from "./channel.ts";
+import { type Endpoint, parseEndpoint } from "./endpoint.ts";
+import { Http2Channel } from "./http2-channel.ts";
+import type { Method } from "./method.ts";
 
 /** A "call" has one response and may have a deadline; a "stream" has many responses. */
 export type Use = "call" | "stream";

@@ -7,9 +7,9 @@ import {
   systemTrustContext,
   warnOfMisuse,
 } from "@kvorum/base/node";
-import { ClientError } from "../client-error.js";
-import type { ClientOptions, TlsOptions } from "../client-options.js";
-import type { Address, Endpoint } from "./endpoint.js";
+import { ClientError } from "../client-error.ts";
+import type { ClientOptions, TlsOptions } from "../client-options.ts";
+import type { Address, Endpoint } from "./endpoint.ts";
 import {
   CA_ADVICE,
   type PreparedTls,
@@ -17,7 +17,7 @@ import {
   reloadTls,
   sameCertificates,
   warnIfExpired,
-} from "./prepare-tls.js";
+} from "./prepare-tls.ts";
 
 type SecurityOptions = Pick<ClientOptions, "tls" | "onWarning" | "caAdvice">;
 

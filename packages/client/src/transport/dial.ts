@@ -3,9 +3,9 @@ import { type ClientHttp2Session, connect as connectHttp2 } from "node:http2";
 import { connect as connectPlain, isIP, type Socket } from "node:net";
 import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
 import { nodeClock, sharedLookup } from "@kvorum/base/node";
-import { limits } from "../limits.js";
-import type { Credentials } from "./credentials.js";
-import type { Address } from "./endpoint.js";
+import { limits } from "../limits.ts";
+import type { Credentials } from "./credentials.ts";
+import type { Address } from "./endpoint.ts";
 
 /** A connection on which the server has sent its HTTP/2 settings. Its socket is unreferenced. */
 export interface Dialed {

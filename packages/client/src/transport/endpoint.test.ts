@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseEndpoint } from "./endpoint.js";
+import { parseEndpoint } from "./endpoint.ts";
 
 test.each([
   ["127.0.0.1:2379", "127.0.0.1:2379", "if-configured"],

@@ -4,16 +4,16 @@ import type { AddressInfo } from "node:net";
 import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, expect, test, vi } from "vitest";
-import { Client } from "../client.js";
-import { op } from "../kv/txn.js";
-import { limits } from "../limits.js";
+import { Client } from "../client.ts";
+import { op } from "../kv/txn.ts";
+import { limits } from "../limits.ts";
 import {
   breakStream,
   deadEndpoint,
   type FakeHandlers,
   headerAt,
   startFakeServer,
-} from "../test-support.js";
+} from "../test-support.ts";
 
 const { RangeResponse, PutResponse } = etcdserverpb;
 const { NGHTTP2_REFUSED_STREAM } = constants;

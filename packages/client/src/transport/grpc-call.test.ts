@@ -17,12 +17,12 @@ import {
 import { encodeMessage, etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { Client } from "../client.js";
-import type { ClientOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import { Relay } from "../relay/relay.js";
-import { headerAt } from "../test-support.js";
-import { errorOfReset, formatTimeout } from "./call-status.js";
+import { Client } from "../client.ts";
+import type { ClientOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import { Relay } from "../relay/relay.ts";
+import { headerAt } from "../test-support.ts";
+import { errorOfReset, formatTimeout } from "./call-status.ts";
 
 const { PutResponse, RangeResponse, RangeStreamResponse, WatchResponse } = etcdserverpb;
 const { NGHTTP2_CANCEL, NGHTTP2_ENHANCE_YOUR_CALM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } =

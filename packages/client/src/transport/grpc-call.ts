@@ -8,11 +8,11 @@ import {
   canceledError,
   deadlineError,
   statusError,
-} from "../client-error.js";
-import { errorOfStatus } from "./call-status.js";
-import type { CallStream, Carrier, Metadata, StreamOwner } from "./carrier.js";
-import { listenForAbort, stopListening } from "./listen-for-abort.js";
-import { encode, type Method } from "./method.js";
+} from "../client-error.ts";
+import { errorOfStatus } from "./call-status.ts";
+import type { CallStream, Carrier, Metadata, StreamOwner } from "./carrier.ts";
+import { listenForAbort, stopListening } from "./listen-for-abort.ts";
+import { encode, type Method } from "./method.ts";
 
 export interface GrpcCallOptions {
   /** The call's only request, encoded. Without one, the owner sends requests with `write`. */

@@ -1,22 +1,22 @@
 import type { Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { type ClientError, closedError, silentError, unconnectedError } from "../client-error.js";
-import type { ClientOptions } from "../client-options.js";
-import { limits } from "../limits.js";
-import { millisecondsOrNone } from "../milliseconds.js";
-import { droppedError } from "./call-status.js";
-import { type Channel, type ChannelState, messageLimitsOf } from "./channel.js";
-import { type Credentials, credentialsFor } from "./credentials.js";
-import { Dial, type Dialed, startSilenceTimer } from "./dial.js";
-import type { Endpoint } from "./endpoint.js";
+import { type ClientError, closedError, silentError, unconnectedError } from "../client-error.ts";
+import type { ClientOptions } from "../client-options.ts";
+import { limits } from "../limits.ts";
+import { millisecondsOrNone } from "../milliseconds.ts";
+import { droppedError } from "./call-status.ts";
+import { type Channel, type ChannelState, messageLimitsOf } from "./channel.ts";
+import { type Credentials, credentialsFor } from "./credentials.ts";
+import { Dial, type Dialed, startSilenceTimer } from "./dial.ts";
+import type { Endpoint } from "./endpoint.ts";
 import {
   GrpcCall,
   type GrpcCallOptions,
   type MessageLimits,
   type QueuedCall,
-} from "./grpc-call.js";
-import { Http2Connection } from "./http2-connection.js";
-import type { Method } from "./method.js";
+} from "./grpc-call.ts";
+import { Http2Connection } from "./http2-connection.ts";
+import type { Method } from "./method.ts";
 
 /**
  * Carries the calls to one endpoint, on one connection at a time. It dials only when it is used.

@@ -8,12 +8,12 @@ import {
 import type { Socket } from "node:net";
 import type { Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { type ClientError, unconnectedError } from "../client-error.js";
-import { limits } from "../limits.js";
-import { droppedError, formatTimeout } from "./call-status.js";
-import type { CallStream, Carrier, StreamOwner } from "./carrier.js";
-import { type Dialed, startSilenceTimer } from "./dial.js";
-import { Http2Stream, type StreamConnection } from "./http2-stream.js";
+import { type ClientError, unconnectedError } from "../client-error.ts";
+import { limits } from "../limits.ts";
+import { droppedError, formatTimeout } from "./call-status.ts";
+import type { CallStream, Carrier, StreamOwner } from "./carrier.ts";
+import { type Dialed, startSilenceTimer } from "./dial.ts";
+import { Http2Stream, type StreamConnection } from "./http2-stream.ts";
 
 export interface Http2ConnectionOptions {
   /** The value of `:authority`. */

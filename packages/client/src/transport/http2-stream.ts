@@ -1,9 +1,9 @@
 import { type ClientHttp2Stream, constants, type IncomingHttpHeaders } from "node:http2";
 import { nodeClock } from "@kvorum/base/node";
 import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink, Status } from "@kvorum/grpc/wire";
-import { deadlineError, statusError } from "../client-error.js";
-import { droppedError, errorOfHttpStatus, errorOfReset, statusOfTrailers } from "./call-status.js";
-import type { CallStream, StreamOwner } from "./carrier.js";
+import { deadlineError, statusError } from "../client-error.ts";
+import { droppedError, errorOfHttpStatus, errorOfReset, statusOfTrailers } from "./call-status.ts";
+import type { CallStream, StreamOwner } from "./carrier.ts";
 
 /** What a stream needs of its connection. */
 export interface StreamConnection {

@@ -1,7 +1,7 @@
 import { isLoopbackHost, unknownProtection } from "@kvorum/base";
-import { ClientError } from "../client-error.js";
-import type { ClientOptions, TlsOptions } from "../client-options.js";
-import { parseEndpoint } from "./endpoint.js";
+import { ClientError } from "../client-error.ts";
+import type { ClientOptions, TlsOptions } from "../client-options.ts";
+import { parseEndpoint } from "./endpoint.ts";
 
 /**
  * Refuses options of TLS and authentication that would have no effect.

@@ -1,6 +1,6 @@
 import { encodeMessage, etcdserverpb, mvccpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import { method } from "./method.js";
+import { method } from "./method.ts";
 
 const kv = mvccpb.KeyValue.fromPartial({ key: Buffer.from("flag") });
 const { KVDefinition, WatchDefinition } = etcdserverpb;

@@ -1,7 +1,7 @@
 import { type DecodableType, decodeMessage, type EncodableType, encodeMessage } from "@kvorum/api";
 import { messageOf } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
-import { ClientError, statusError } from "../client-error.js";
+import { ClientError, statusError } from "../client-error.ts";
 
 /** One method of a generated service definition. */
 interface Definition<Request, Response> {

@@ -5,10 +5,10 @@ import { setTimeout } from "node:timers/promises";
 import tls from "node:tls";
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { Client } from "../client.js";
-import { limits } from "../limits.js";
-import { deadEndpoint, headerAt, startFakeServer } from "../test-support.js";
-import { Connections } from "./connections.js";
+import { Client } from "../client.ts";
+import { limits } from "../limits.ts";
+import { deadEndpoint, headerAt, startFakeServer } from "../test-support.ts";
+import { Connections } from "./connections.ts";
 
 /** Longer than the first pause between two dials. */
 const SLOW_LOOKUP_MS = 3 * limits.reopenWaitMs;

@@ -2,9 +2,9 @@ import { X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { decodePem, messageOf } from "@kvorum/base";
 import { asTrustAnchors, DirectTrust, nodeClock } from "@kvorum/base/node";
-import { ClientError } from "../client-error.js";
-import type { TlsCertificates, TlsOptions } from "../client-options.js";
-import { owned } from "../owned.js";
+import { ClientError } from "../client-error.ts";
+import type { TlsCertificates, TlsOptions } from "../client-options.ts";
+import { owned } from "../owned.ts";
 
 export const CA_ADVICE = "give its CA as tls.ca";
 

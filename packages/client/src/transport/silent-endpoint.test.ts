@@ -4,9 +4,9 @@ import { status } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { Client } from "../client.js";
-import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "../test-support.js";
-import { Http2Channel } from "./http2-channel.js";
+import { Client } from "../client.ts";
+import { deadEndpoint, type FakeHandlers, headerAt, startFakeServer } from "../test-support.ts";
+import { Http2Channel } from "./http2-channel.ts";
 
 const { LeaseKeepAliveResponse, PutResponse, RangeResponse, TxnResponse } = etcdserverpb;
 const closers: (() => void)[] = [];

@@ -11,12 +11,12 @@ import {
   isSilentError,
   silentError,
   statusError,
-} from "../client-error.js";
-import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-options.js";
-import { refuseFence } from "../fence.js";
-import { limits } from "../limits.js";
-import { milliseconds, millisecondsOrNone } from "../milliseconds.js";
-import { hedged, isHedged } from "../retry/hedged.js";
+} from "../client-error.ts";
+import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-options.ts";
+import { refuseFence } from "../fence.ts";
+import { limits } from "../limits.ts";
+import { milliseconds, millisecondsOrNone } from "../milliseconds.ts";
+import { hedged, isHedged } from "../retry/hedged.ts";
 import {
   hasTimedOut,
   isPatient,
@@ -24,17 +24,17 @@ import {
   mayRetry,
   type Safety,
   whyLate,
-} from "../retry/retries.js";
-import { RetryThrottle } from "../retry/retry-throttle.js";
-import { Authenticator } from "./authenticator.js";
-import type { Call } from "./call.js";
-import { isRefusedStream } from "./call-status.js";
-import type { Metadata } from "./carrier.js";
-import type { Channel } from "./channel.js";
-import { Connections, probe, type Use } from "./connections.js";
-import type { GrpcCall } from "./grpc-call.js";
-import { encode, type Method } from "./method.js";
-import { unlessAborted } from "./unless-aborted.js";
+} from "../retry/retries.ts";
+import { RetryThrottle } from "../retry/retry-throttle.ts";
+import { Authenticator } from "./authenticator.ts";
+import type { Call } from "./call.ts";
+import { isRefusedStream } from "./call-status.ts";
+import type { Metadata } from "./carrier.ts";
+import type { Channel } from "./channel.ts";
+import { Connections, probe, type Use } from "./connections.ts";
+import type { GrpcCall } from "./grpc-call.ts";
+import { encode, type Method } from "./method.ts";
+import { unlessAborted } from "./unless-aborted.ts";
 
 /** Options of a call that is forwarded for another client. */
 export interface RelayedOptions extends EndpointCallOptions {

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { canceledError, deadlineError } from "../client-error.js";
-import { listenForAbort, stopListening } from "./listen-for-abort.js";
+import { canceledError, deadlineError } from "../client-error.ts";
+import { listenForAbort, stopListening } from "./listen-for-abort.ts";
 
 interface Bounds {
   readonly signal: AbortSignal | undefined;

@@ -1,5 +1,5 @@
 import { mvccpb } from "@kvorum/api";
-import type { KeyValue, WatchEvent } from "../responses.js";
+import type { KeyValue, WatchEvent } from "../responses.ts";
 
 interface AnyChange {
   readonly key: Buffer;

@@ -1,10 +1,10 @@
 import { Metadata, type ServerDuplexStream, status } from "@grpc/grpc-js";
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Client } from "../client.js";
-import type { ClientOptions } from "../client-options.js";
-import { breakStream, headerAt, startFakeServer } from "../test-support.js";
-import type { Watcher } from "./watcher.js";
+import { Client } from "../client.ts";
+import type { ClientOptions } from "../client-options.ts";
+import { breakStream, headerAt, startFakeServer } from "../test-support.ts";
+import type { Watcher } from "./watcher.ts";
 
 const { AuthenticateResponse, WatchResponse } = etcdserverpb;
 const HISTORY = "kvorum-history";

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders } from "node:http2";
-import type { ResponseHeader } from "../responses.js";
+import type { ResponseHeader } from "../responses.ts";
 
 /** The server's `rpc/watch/watch-history.ts` has the protocol. */
 const HISTORY = "kvorum-history";

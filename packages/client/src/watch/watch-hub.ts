@@ -1,14 +1,14 @@
 import { apiError, apiErrorName, apiErrorText, etcdserverpb } from "@kvorum/api";
 import { Fifo, type Timer } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
-import { ClientError, closedError, statusError } from "../client-error.js";
-import { limits } from "../limits.js";
-import { received, type WatchResponse } from "../responses.js";
-import { ReconnectingStream } from "../retry/reconnecting-stream.js";
-import { method, whyUnsendable } from "../transport/method.js";
-import type { Transport } from "../transport/transport.js";
-import { SeenHistory } from "./seen-history.js";
-import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.js";
+import { ClientError, closedError, statusError } from "../client-error.ts";
+import { limits } from "../limits.ts";
+import { received, type WatchResponse } from "../responses.ts";
+import { ReconnectingStream } from "../retry/reconnecting-stream.ts";
+import { method, whyUnsendable } from "../transport/method.ts";
+import type { Transport } from "../transport/transport.ts";
+import { SeenHistory } from "./seen-history.ts";
+import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.ts";
 
 const { WatchDefinition } = etcdserverpb;
 const WATCH = method(WatchDefinition, WatchDefinition.methods.watch);

@@ -1,7 +1,7 @@
-import type { ClientError } from "../client-error.js";
-import type { Transport } from "../transport/transport.js";
-import { type HubOwner, WatchHub } from "./watch-hub.js";
-import type { Watcher, WatcherOptions } from "./watcher.js";
+import type { ClientError } from "../client-error.ts";
+import type { Transport } from "../transport/transport.ts";
+import { type HubOwner, WatchHub } from "./watch-hub.ts";
+import type { Watcher, WatcherOptions } from "./watcher.ts";
 
 /**
  * All watchers of a client. They share one stream, which keeps the token that it was opened with.

@@ -1,9 +1,9 @@
 import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import { afterEach, expect, test } from "vitest";
-import { Client } from "../client.js";
-import { limits } from "../limits.js";
-import { breakStream, headerAt, startFakeServer } from "../test-support.js";
+import { Client } from "../client.ts";
+import { limits } from "../limits.ts";
+import { breakStream, headerAt, startFakeServer } from "../test-support.ts";
 
 const { WatchResponse } = etcdserverpb;
 type Stream = ServerDuplexStream<etcdserverpb.WatchRequest, etcdserverpb.WatchResponse>;

@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
-import type { KeyPrefix } from "../kv/key-prefix.js";
-import { type Bytes, type KeyRange, keyRange } from "../kv/ops.js";
-import type { WatchHubs } from "./watch-hubs.js";
-import type { Watcher } from "./watcher.js";
+import type { KeyPrefix } from "../kv/key-prefix.ts";
+import { type Bytes, type KeyRange, keyRange } from "../kv/ops.ts";
+import type { WatchHubs } from "./watch-hubs.ts";
+import type { Watcher } from "./watcher.ts";
 
 const { WatchCreateRequest, WatchCreateRequest_FilterType } = etcdserverpb;
 

@@ -1,12 +1,12 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { Fifo, lastingCopy } from "@kvorum/base";
 import { warnOfMisuse } from "@kvorum/base/node";
-import type { ClientError } from "../client-error.js";
-import type { KeyPrefix } from "../kv/key-prefix.js";
-import { limits } from "../limits.js";
-import type { KeyValue, WatchResponse } from "../responses.js";
-import { listenForAbort, stopListening } from "../transport/listen-for-abort.js";
-import { type Change, changesOf } from "./change.js";
+import type { ClientError } from "../client-error.ts";
+import type { KeyPrefix } from "../kv/key-prefix.ts";
+import { limits } from "../limits.ts";
+import type { KeyValue, WatchResponse } from "../responses.ts";
+import { listenForAbort, stopListening } from "../transport/listen-for-abort.ts";
+import { type Change, changesOf } from "./change.ts";
 
 /** What a watcher asks of the hub that feeds it. */
 export interface WatcherHost {

@@ -12,9 +12,9 @@ import {
   report,
   Skipped,
   Violation,
-} from "../index.js";
-import { MEMBER_RULES } from "../member/member-rules.js";
-import type { Outcome } from "./verdict.js";
+} from "../index.ts";
+import { MEMBER_RULES } from "../member/member-rules.ts";
+import type { Outcome } from "./verdict.ts";
 
 export interface RunnerInput {
   readonly backend: string;

@@ -1,9 +1,9 @@
 import { redactorOf } from "@kvorum/backends";
 import { assert, goDuration, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { killGroup, Scratch, seedOf, startChild } from "../index.js";
-import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner.js";
-import { conclusionOf, type Outcome, type Verdict } from "./verdict.js";
+import { killGroup, Scratch, seedOf, startChild } from "../index.ts";
+import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner.ts";
+import { conclusionOf, type Outcome, type Verdict } from "./verdict.ts";
 
 export interface CheckOptions {
   /** The engine, as `--backend` would name it. */

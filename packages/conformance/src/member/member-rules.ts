@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { createPrng, type Prng } from "@kvorum/base";
 import type { Client } from "@kvorum/client";
-import { type ConformanceContext, noise, type Rule } from "../index.js";
-import { runKvorumutl, TrialMember } from "./trial-member.js";
+import { type ConformanceContext, noise, type Rule } from "../index.ts";
+import { runKvorumutl, TrialMember } from "./trial-member.ts";
 
 /**
  * The rules that run a real member on the engine, and do what an operator would. The member's keys

@@ -3,9 +3,9 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, type TestContext, test } from "vitest";
-import { superviseChecks } from "../check/supervisor.js";
-import { type RuleResult, verdictText } from "../check/verdict.js";
-import { PORT_RULES } from "../index.js";
+import { superviseChecks } from "../check/supervisor.ts";
+import { type RuleResult, verdictText } from "../check/verdict.ts";
+import { PORT_RULES } from "../index.ts";
 import {
   FILE_MUTANTS,
   FURTHER_SYNC,
@@ -15,8 +15,8 @@ import {
   SEGMENTS,
   SYNCED_COPY,
   UNEXPLAINED,
-} from "./test-file-mutants.js";
-import { MUTANTS, type Mutant, writeMutant } from "./test-mutants.js";
+} from "./test-file-mutants.ts";
+import { MUTANTS, type Mutant, writeMutant } from "./test-mutants.ts";
 
 /** The kit as the subject of a mutation test. That the example itself passes is tested beside it. */
 

@@ -1,4 +1,4 @@
-import type { Mutant } from "./test-mutants.js";
+import type { Mutant } from "./test-mutants.ts";
 
 /** Bugs in how an engine handles its files: syncs, rotations, merges, recovery and descriptors. */
 

@@ -7,8 +7,8 @@ import {
   type Op,
 } from "@kvorum/backends";
 import { bytesToLatin1, equalBytes, latin1ToBytes } from "@kvorum/base";
-import { collectNow } from "../context.js";
-import type { Model } from "./model.js";
+import { collectNow } from "../context.ts";
+import type { Model } from "./model.ts";
 
 /**
  * Assertions for the authors of engines. A failure says in a few lines what was expected and what

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { BUCKETS, type Op, yieldToEvents } from "@kvorum/backends";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
-import { type ConformanceContext, collectNow, Violation } from "../context.js";
-import { assertBytes, assertHolds, assertKeys, assertRecords } from "./assertions.js";
-import { staleCauseOf } from "./first-use.js";
-import { generation, Model, mixedOps, noise, revisionKey } from "./model.js";
+import { type ConformanceContext, collectNow, Violation } from "../context.ts";
+import { assertBytes, assertHolds, assertKeys, assertRecords } from "./assertions.ts";
+import { staleCauseOf } from "./first-use.ts";
+import { generation, Model, mixedOps, noise, revisionKey } from "./model.ts";
 
 const A = Buffer.from("a");
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { BackendError, type DefragmentProgress, type Op } from "@kvorum/backends";
-import { type ConformanceContext, collect, collectNow } from "../context.js";
+import { type ConformanceContext, collect, collectNow } from "../context.ts";
 import {
   assertBytes,
   assertHolds,
@@ -8,8 +8,8 @@ import {
   assertRefused,
   type TextRecord,
   textRecord,
-} from "./assertions.js";
-import { Model, mixedOps, noise, revisionKey } from "./model.js";
+} from "./assertions.ts";
+import { Model, mixedOps, noise, revisionKey } from "./model.ts";
 
 const RECORDS = 5_000;
 

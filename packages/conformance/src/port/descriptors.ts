@@ -3,8 +3,8 @@ import { dirname } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
 import { systemCode } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { type ConformanceContext, collectNow, Violation } from "../context.js";
-import { generation, noise, revisionKey } from "./model.js";
+import { type ConformanceContext, collectNow, Violation } from "../context.ts";
+import { generation, noise, revisionKey } from "./model.ts";
 
 /**
  * How often an operation is repeated between two counts of the descriptors. It leaks if the count

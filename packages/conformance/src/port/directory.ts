@@ -3,9 +3,9 @@ import { cp, mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
 import type { Engine } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
-import type { ConformanceContext } from "../context.js";
-import { assertHolds } from "./assertions.js";
-import { generation, Model, mixedOps } from "./model.js";
+import type { ConformanceContext } from "../context.ts";
+import { assertHolds } from "./assertions.ts";
+import { generation, Model, mixedOps } from "./model.ts";
 
 export function testRename(context: ConformanceContext): void {
   context.test("a closed store's directory may be renamed", async (engine, directory) => {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import type { Backend, DefinedEngine, Engine, Op } from "@kvorum/backends";
-import { type ConformanceContext, Violation } from "../context.js";
-import { revisionKey } from "./model.js";
+import { type ConformanceContext, Violation } from "../context.ts";
+import { revisionKey } from "./model.ts";
 
 const NAME = "the event loop goes on while a commit is written";
 const COMMITS = 12;

@@ -6,10 +6,10 @@ import type { FastBackend, FastEngine, FastView } from "@kvorum/backends";
 import { BackendError, type Op } from "@kvorum/backends";
 import { ChunkMemory } from "@kvorum/backends/boltfile";
 import { endMark, readPieces } from "@kvorum/backends/filestream";
-import { type ConformanceContext, collect, collectNow } from "../context.js";
-import { assertRecords } from "./assertions.js";
-import { damage } from "./damage/corruption.js";
-import { noise, revisionKey } from "./model.js";
+import { type ConformanceContext, collect, collectNow } from "../context.ts";
+import { assertRecords } from "./assertions.ts";
+import { damage } from "./damage/corruption.ts";
+import { noise, revisionKey } from "./model.ts";
 
 const NAME = "the files that another member gets are the store of one moment";
 const DAMAGE_NAME = "damage to a file does not reach another member";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { DefinedEngine } from "@kvorum/backends";
 import { BUCKETS, type Engine, type Op } from "@kvorum/backends";
-import { type ConformanceContext, collectNow, Violation } from "../context.js";
-import { assertBytes, assertRecords, textRecord } from "./assertions.js";
+import { type ConformanceContext, collectNow, Violation } from "../context.ts";
+import { assertBytes, assertRecords, textRecord } from "./assertions.ts";
 
 const RECORD = { bucket: "meta", key: Buffer.from("conformance"), value: Buffer.of(1) } as const;
 const DELETION: Op = { ...RECORD, value: undefined };

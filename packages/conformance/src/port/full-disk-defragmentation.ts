@@ -4,11 +4,11 @@ import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import type { Backend, Op } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
-import type { ConformanceContext } from "../context.js";
-import { assertHolds } from "./assertions.js";
-import type { SmallDisk } from "./disk/small-disk.js";
-import { errorOf, testOnDisk } from "./full-disk.js";
-import { Model, noise, revisionKey } from "./model.js";
+import type { ConformanceContext } from "../context.ts";
+import { assertHolds } from "./assertions.ts";
+import type { SmallDisk } from "./disk/small-disk.ts";
+import { errorOf, testOnDisk } from "./full-disk.ts";
+import { Model, noise, revisionKey } from "./model.ts";
 
 const RECORDS = 12_000;
 const VALUE_BYTES = 300;

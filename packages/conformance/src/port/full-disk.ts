@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { type Backend, BackendError, type Engine, type Op } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
-import { type ConformanceContext, collectNow } from "../context.js";
-import { assertRecords, textRecord } from "./assertions.js";
-import { requireDataInDirectory } from "./directory.js";
-import { SmallDisk } from "./disk/small-disk.js";
-import { noise, revisionKey } from "./model.js";
+import { type ConformanceContext, collectNow } from "../context.ts";
+import { assertRecords, textRecord } from "./assertions.ts";
+import { requireDataInDirectory } from "./directory.ts";
+import { SmallDisk } from "./disk/small-disk.ts";
+import { noise, revisionKey } from "./model.ts";
 
 const FREE_BYTES = 12 << 20;
 const COMMIT_RECORDS = 300;

@@ -1,7 +1,7 @@
 import type { Op } from "@kvorum/backends";
-import { type ConformanceContext, collect } from "../context.js";
-import { assertHolds, assertRefused } from "./assertions.js";
-import { Model, mixedOps } from "./model.js";
+import { type ConformanceContext, collect } from "../context.ts";
+import { assertHolds, assertRefused } from "./assertions.ts";
+import { Model, mixedOps } from "./model.ts";
 
 export function testLifecycle(context: ConformanceContext): void {
   const name = "a store that is opened again holds what was committed";

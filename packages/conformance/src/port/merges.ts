@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import type { Backend, Bucket, Op, View } from "@kvorum/backends";
 import { createPrng, equalBytes, type Prng } from "@kvorum/base";
-import type { ConformanceContext } from "../context.js";
-import { assertBytes } from "./assertions.js";
-import { FileNumbers } from "./file-numbers.js";
-import { noise, revisionKey } from "./model.js";
+import type { ConformanceContext } from "../context.ts";
+import { assertBytes } from "./assertions.ts";
+import { FileNumbers } from "./file-numbers.ts";
+import { noise, revisionKey } from "./model.ts";
 
 /**
  * The phases of the workload. Each gives a number of commits and the kilobytes that each commit

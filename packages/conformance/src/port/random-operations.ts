@@ -8,9 +8,9 @@ import {
   type View,
 } from "@kvorum/backends";
 import { bytesToLatin1, createPrng, latin1ToBytes, type Prng } from "@kvorum/base";
-import { type ConformanceContext, collect, collectNow } from "../context.js";
-import { assertBytes, assertRecords } from "./assertions.js";
-import { Model, noise } from "./model.js";
+import { type ConformanceContext, collect, collectNow } from "../context.ts";
+import { assertBytes, assertRecords } from "./assertions.ts";
+import { Model, noise } from "./model.ts";
 
 const OPERATIONS = 100_000;
 /**

@@ -1,25 +1,25 @@
-import type { Rule } from "../context.js";
-import { testBuffers, testOrder, testReads } from "./commits.js";
-import { testAtomicity, testKilledDefragmentation, testKills } from "./crash/kills.js";
-import { testPowerLoss } from "./crash/power-loss.js";
-import { testCorruption, testMissingFile } from "./damage/corruption.js";
-import { testDefragmentation } from "./defragmentation.js";
-import { testDescriptors } from "./descriptors.js";
-import { testRename } from "./directory.js";
-import { testEventLoop } from "./event-loop.js";
-import { testFiles } from "./files.js";
-import { testFirstCommit, testNewStore } from "./first-use.js";
-import { testFullDisk } from "./full-disk.js";
-import { testFullDefragmentation } from "./full-disk-defragmentation.js";
-import { testLifecycle } from "./lifecycle.js";
-import { testMerges } from "./merges.js";
-import { testRandomOperations } from "./random-operations.js";
-import { testScans } from "./scans.js";
-import { testFailedSync } from "./trace/failed-sync.js";
-import { testFailedWrite } from "./trace/failed-write.js";
-import { testKilledMerges, testKilledOpen } from "./trace/kills.js";
-import { testDirectorySync, testSyncs } from "./trace/syncs.js";
-import { testViews } from "./views.js";
+import type { Rule } from "../context.ts";
+import { testBuffers, testOrder, testReads } from "./commits.ts";
+import { testAtomicity, testKilledDefragmentation, testKills } from "./crash/kills.ts";
+import { testPowerLoss } from "./crash/power-loss.ts";
+import { testCorruption, testMissingFile } from "./damage/corruption.ts";
+import { testDefragmentation } from "./defragmentation.ts";
+import { testDescriptors } from "./descriptors.ts";
+import { testRename } from "./directory.ts";
+import { testEventLoop } from "./event-loop.ts";
+import { testFiles } from "./files.ts";
+import { testFirstCommit, testNewStore } from "./first-use.ts";
+import { testFullDisk } from "./full-disk.ts";
+import { testFullDefragmentation } from "./full-disk-defragmentation.ts";
+import { testLifecycle } from "./lifecycle.ts";
+import { testMerges } from "./merges.ts";
+import { testRandomOperations } from "./random-operations.ts";
+import { testScans } from "./scans.ts";
+import { testFailedSync } from "./trace/failed-sync.ts";
+import { testFailedWrite } from "./trace/failed-write.ts";
+import { testKilledMerges, testKilledOpen } from "./trace/kills.ts";
+import { testDirectorySync, testSyncs } from "./trace/syncs.ts";
+import { testViews } from "./views.ts";
 
 /**
  * The rules that an engine must obey to implement the storage interface in port.ts. Simple rules

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import type { FastBatch, Op, ScanBatch } from "@kvorum/backends";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "@kvorum/backends";
 import { createPrng, latin1ToBytes } from "@kvorum/base";
-import { type ConformanceContext, collect, collectNow } from "../context.js";
-import { assertBytes, assertKeys, assertRecords } from "./assertions.js";
-import { noise, revisionKey } from "./model.js";
+import { type ConformanceContext, collect, collectNow } from "../context.ts";
+import { assertBytes, assertKeys, assertRecords } from "./assertions.ts";
+import { noise, revisionKey } from "./model.ts";
 
 /** Keys in order, one character per byte: bytes are unsigned, and a prefix sorts first. */
 const ORDERED = [

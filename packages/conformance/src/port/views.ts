@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import type { Backend } from "@kvorum/backends";
 import { bytesToLatin1 } from "@kvorum/base";
-import { type ConformanceContext, collect, collectNow } from "../context.js";
-import { assertBytes, assertRefused } from "./assertions.js";
-import { generation, revisionKey, valueOfGeneration } from "./model.js";
+import { type ConformanceContext, collect, collectNow } from "../context.ts";
+import { assertBytes, assertRefused } from "./assertions.ts";
+import { generation, revisionKey, valueOfGeneration } from "./model.ts";
 
 export function testViews(context: ConformanceContext): void {
   context.testStore("a view doesn't show later commits", async (store) => {

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { messageOf } from "@kvorum/base";
 import { ignoreDebugSignal } from "@kvorum/base/node";
-import { readMounts } from "../port/disk/mounts.js";
-import { killGroup } from "./child.js";
+import { readMounts } from "../port/disk/mounts.ts";
+import { killGroup } from "./child.ts";
 
 /** Killed processes hold their files for a moment, and longer if they are in a sync. */
 const ATTEMPTS = 300;

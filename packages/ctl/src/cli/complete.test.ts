@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { kvorumctl } from "../ctl/kvorumctl-tool.js";
-import { run } from "../test-support.js";
-import { complete } from "./complete.js";
+import { kvorumctl } from "../ctl/kvorumctl-tool.ts";
+import { run } from "../test-support.ts";
+import { complete } from "./complete.ts";
 
 function offered(...words: string[]): string[] {
   return complete(kvorumctl, words).candidates.map((line) => line.replace(/\t.*/, ""));

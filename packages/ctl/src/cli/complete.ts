@@ -1,5 +1,5 @@
-import type { Flag, Flags, FlagValue } from "./flags.js";
-import { type Entry, isGroup, type Verb } from "./verb.js";
+import type { Flag, Flags, FlagValue } from "./flags.ts";
+import { type Entry, isGroup, type Verb } from "./verb.ts";
 
 interface Tool<Context> {
   readonly entries: readonly Entry<Context>[];

@@ -3,7 +3,7 @@ import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { completionScripts } from "./completion-scripts.js";
+import { completionScripts } from "./completion-scripts.ts";
 
 /** The scripts in real shells, with a tool that offers what it was asked with. */
 

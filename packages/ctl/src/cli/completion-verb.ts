@@ -1,7 +1,7 @@
-import { completionScripts } from "./completion-scripts.js";
-import { CtlError } from "./ctl-error.js";
-import type { Io } from "./io.js";
-import { type Verb, verb } from "./verb.js";
+import { completionScripts } from "./completion-scripts.ts";
+import { CtlError } from "./ctl-error.ts";
+import type { Io } from "./io.ts";
+import { type Verb, verb } from "./verb.ts";
 
 const SHELLS = Object.keys(completionScripts);
 

@@ -1,6 +1,6 @@
 import { goQuote, messageOf } from "@kvorum/base";
-import { CtlError } from "./ctl-error.js";
-import { type Flags, type FlagValue, parseFlag } from "./flags.js";
+import { CtlError } from "./ctl-error.ts";
+import { type Flags, type FlagValue, parseFlag } from "./flags.ts";
 
 interface Names {
   /** Such as "ETCDCTL" and "KVORUMCTL". */

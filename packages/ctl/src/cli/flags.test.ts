@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { flag, parseFlag, parseInteger } from "./flags.js";
+import { flag, parseFlag, parseInteger } from "./flags.ts";
 
 test.each([
   ["2s", 2_000],

@@ -1,5 +1,5 @@
 import { goQuote, parseGoBool, parseGoDuration, parseGoInteger } from "@kvorum/base";
-import { CtlError } from "./ctl-error.js";
+import { CtlError } from "./ctl-error.ts";
 
 type FlagType = "bool" | "string" | "int" | "uint" | "duration" | "strings";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readQuoted, splitWords } from "./go-words.js";
+import { readQuoted, splitWords } from "./go-words.ts";
 
 test.each([
   ["put key1 value", ["put", "key1", "value"]],

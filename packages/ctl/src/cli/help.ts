@@ -1,6 +1,6 @@
 import { withManualPaths } from "@kvorum/base/node";
 import type { Command, Help, Option } from "commander";
-import type { Flags } from "./flags.js";
+import type { Flags } from "./flags.ts";
 
 /** The help of a command in the layout that etcd's tools have (cobra's). */
 export function flagHelp(command: Command, helper: Help): string {

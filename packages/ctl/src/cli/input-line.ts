@@ -1,4 +1,4 @@
-import { CtlError } from "./ctl-error.js";
+import { CtlError } from "./ctl-error.ts";
 
 /** Lines of standard input hold one character a byte, so that they may hold any bytes. */
 

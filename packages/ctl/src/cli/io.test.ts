@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { inputText, readLines } from "./io.js";
+import { inputText, readLines } from "./io.ts";
 
 /** `bytes` in pieces of `size`. */
 async function* inPieces(bytes: Buffer, size: number): AsyncGenerator<Buffer> {

@@ -1,6 +1,6 @@
 import { decodeText } from "@kvorum/base";
-import { badArguments } from "./ctl-error.js";
-import { LineReader } from "./line-reader.js";
+import { badArguments } from "./ctl-error.ts";
+import { LineReader } from "./line-reader.ts";
 
 /** Where bytes go; a write may wait until the reader has caught up. */
 export interface Sink {

@@ -1,4 +1,4 @@
-import { badArguments } from "./ctl-error.js";
+import { badArguments } from "./ctl-error.ts";
 
 /** A line begins with a byte order mark of UTF-16, or with a character that has a zero byte. */
 const UTF16 = /^(\xff\xfe|\xfe\xff|.?\0)/s;

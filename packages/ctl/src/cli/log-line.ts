@@ -1,5 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { Io } from "./io.js";
+import type { Io } from "./io.ts";
 
 /** Logs one line of JSON to standard error, as etcd's tools do; silent on a terminal. */
 export function logLine(

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseToTime } from "../ctl/diagnostics/revision-at-time.js";
-import { parseTimeFlag } from "./parse-time.js";
+import { parseToTime } from "../ctl/diagnostics/revision-at-time.ts";
+import { parseTimeFlag } from "./parse-time.ts";
 
 test.each([
   ["yesterday", "is no time"],

@@ -1,5 +1,5 @@
 import { goQuote, type ParsedTime, parseTime } from "@kvorum/base";
-import { badArguments } from "./ctl-error.js";
+import { badArguments } from "./ctl-error.ts";
 
 /**
  * Reads a flag's time or age. A time needs a zone, since a script may run in any.

@@ -5,8 +5,8 @@ import { isatty } from "node:tty";
 import { promisify } from "node:util";
 import { decodeText } from "@kvorum/base";
 import { ignoreSignalEcho, nodeClock } from "@kvorum/base/node";
-import { CtlError, ExitCode, failure } from "./ctl-error.js";
-import type { Io, Sink } from "./io.js";
+import { CtlError, ExitCode, failure } from "./ctl-error.ts";
+import type { Io, Sink } from "./io.ts";
 
 const INTERRUPTS = ["SIGINT", "SIGTERM"] as const;
 /** Those that end a process by default, except the faults, and those that Node uses or ignores. */

@@ -1,17 +1,17 @@
 import { withManualPaths } from "@kvorum/base/node";
 import { ClientError } from "@kvorum/client";
 import { Command, CommanderError, Option } from "commander";
-import { complete } from "./complete.js";
-import { CtlError, ExitCode, failure } from "./ctl-error.js";
-import { ignoredVariables, readEnvironment, refuseContradictions } from "./environment.js";
-import { type Flags, type FlagValue, parseFlag } from "./flags.js";
-import { flagHelp, usageHelp } from "./help.js";
-import type { Io } from "./io.js";
-import { logLine } from "./log-line.js";
-import { refuseSurplus } from "./refuse-surplus.js";
-import { type Scanned, scanArguments } from "./scan-arguments.js";
-import { type Entry, isGroup, type Verb } from "./verb.js";
-import { warn } from "./warn.js";
+import { complete } from "./complete.ts";
+import { CtlError, ExitCode, failure } from "./ctl-error.ts";
+import { ignoredVariables, readEnvironment, refuseContradictions } from "./environment.ts";
+import { type Flags, type FlagValue, parseFlag } from "./flags.ts";
+import { flagHelp, usageHelp } from "./help.ts";
+import type { Io } from "./io.ts";
+import { logLine } from "./log-line.ts";
+import { refuseSurplus } from "./refuse-surplus.ts";
+import { type Scanned, scanArguments } from "./scan-arguments.ts";
+import { type Entry, isGroup, type Verb } from "./verb.ts";
+import { warn } from "./warn.ts";
 
 /** A command-line tool: its commands, and how their context is built. */
 export interface Tool<Context> {

@@ -1,5 +1,5 @@
-import { CtlError } from "./ctl-error.js";
-import { type Flags, type FlagValue, type FlagValues, parseFlag } from "./flags.js";
+import { CtlError } from "./ctl-error.ts";
+import { type Flags, type FlagValue, type FlagValues, parseFlag } from "./flags.ts";
 
 /** Parses scanned `--name=value` words into the values of `flags`. @throws CtlError "error" */
 export function readFlags<F extends Flags>(flags: F, words: readonly string[]): FlagValues<F> {

@@ -1,6 +1,6 @@
 import { goQuote } from "@kvorum/base";
-import { badArguments } from "./ctl-error.js";
-import type { Verb } from "./verb.js";
+import { badArguments } from "./ctl-error.ts";
+import type { Verb } from "./verb.ts";
 
 /**
  * Refuses the arguments that etcd's tools drop.

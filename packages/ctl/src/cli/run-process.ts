@@ -1,8 +1,8 @@
 import { hasLostBytes } from "@kvorum/base";
 import { ignoreDebugSignal, nodeClock, reportCrashesWithSourceLines } from "@kvorum/base/node";
-import { ExitCode } from "./ctl-error.js";
-import { type ProcessOptions, processIo } from "./process-io.js";
-import { runTool, type Tool } from "./program.js";
+import { ExitCode } from "./ctl-error.ts";
+import { type ProcessOptions, processIo } from "./process-io.ts";
+import { runTool, type Tool } from "./program.ts";
 
 interface RunOptions extends ProcessOptions {
   /** Tells how to give the tool bytes that are not UTF-8, if it takes any. */

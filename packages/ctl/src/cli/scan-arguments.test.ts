@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { globals } from "../ctl/globals.js";
-import { kvorumctl } from "../ctl/kvorumctl-tool.js";
-import { scanArguments } from "./scan-arguments.js";
+import { globals } from "../ctl/globals.ts";
+import { kvorumctl } from "../ctl/kvorumctl-tool.ts";
+import { scanArguments } from "./scan-arguments.ts";
 
 function scan(line: string) {
   const { path, flags, args, separator } = scanArguments(kvorumctl, line.split(" "));

@@ -1,8 +1,8 @@
 import { editsBetween, withPlainDashes } from "@kvorum/base";
-import { badArguments, CtlError } from "./ctl-error.js";
-import type { Flag, Flags, FlagValue } from "./flags.js";
-import { readable, splitsPastedQuotation } from "./input-line.js";
-import { type Entry, isGroup, type Verb } from "./verb.js";
+import { badArguments, CtlError } from "./ctl-error.ts";
+import type { Flag, Flags, FlagValue } from "./flags.ts";
+import { readable, splitsPastedQuotation } from "./input-line.ts";
+import { type Entry, isGroup, type Verb } from "./verb.ts";
 
 /** A parsed command line. */
 export interface Scanned<Context> {

@@ -1,4 +1,4 @@
-import type { Flags, FlagValues } from "./flags.js";
+import type { Flags, FlagValues } from "./flags.ts";
 
 /** What a verb was called with. */
 export interface Invocation<F extends Flags> {

@@ -1,4 +1,4 @@
-import type { Io } from "./io.js";
+import type { Io } from "./io.ts";
 
 /** Warns about input that is read as it stands, but that may be a mistake. */
 export function warn(io: Io, text: string): void {

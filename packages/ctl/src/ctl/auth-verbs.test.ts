@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startTestNode, type TestNode } from "../test-node.js";
-import { type Ran, type RunOptions, run } from "../test-support.js";
-import { kvorumctl } from "./kvorumctl-tool.js";
+import { startTestNode, type TestNode } from "../test-node.ts";
+import { type Ran, type RunOptions, run } from "../test-support.ts";
+import { kvorumctl } from "./kvorumctl-tool.ts";
 
 let node: TestNode;
 

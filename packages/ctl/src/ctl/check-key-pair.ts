@@ -1,6 +1,6 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { decodePem } from "@kvorum/base";
-import { badArguments } from "../cli/ctl-error.js";
+import { badArguments } from "../cli/ctl-error.ts";
 
 /** A PEM file that a flag names. */
 export interface PemFile {

@@ -1,8 +1,8 @@
 import type { Member, TlsOptions } from "@kvorum/client";
-import { errorText, failure } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import type { CtlContext } from "./context.js";
-import { isPlain } from "./security.js";
+import { errorText, failure } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import type { CtlContext } from "./context.ts";
+import { isPlain } from "./security.ts";
 
 /** The flag of the verbs that contact each endpoint separately. */
 export const clusterFlag = {

@@ -1,14 +1,14 @@
 import { type AuthOptions, Client, type ClientOptions, type TlsOptions } from "@kvorum/client";
-import { badArguments, failure } from "../cli/ctl-error.js";
-import type { Flags, FlagValues } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import type { GlobalValues } from "../cli/program.js";
-import { type Verb, type VerbSpec, verb } from "../cli/verb.js";
-import { warn } from "../cli/warn.js";
-import { Display } from "../output/display.js";
-import { discoverEndpoints } from "./discover-endpoints.js";
-import type { globals } from "./globals.js";
-import { readAuth, readTls, refuseMisspeltVariables } from "./security.js";
+import { badArguments, failure } from "../cli/ctl-error.ts";
+import type { Flags, FlagValues } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import type { GlobalValues } from "../cli/program.ts";
+import { type Verb, type VerbSpec, verb } from "../cli/verb.ts";
+import { warn } from "../cli/warn.ts";
+import { Display } from "../output/display.ts";
+import { discoverEndpoints } from "./discover-endpoints.ts";
+import type { globals } from "./globals.ts";
+import { readAuth, readTls, refuseMisspeltVariables } from "./security.ts";
 
 export type CtlVerb = Verb<CtlContext>;
 

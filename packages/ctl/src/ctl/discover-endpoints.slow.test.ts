@@ -5,9 +5,9 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { createServer } from "node:tls";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { startTestNode, type TestNode } from "../test-node.js";
-import { run } from "../test-support.js";
-import { kvorumctl } from "./kvorumctl-tool.js";
+import { startTestNode, type TestNode } from "../test-node.ts";
+import { run } from "../test-support.ts";
+import { kvorumctl } from "./kvorumctl-tool.ts";
 
 /** SRV records by name, as priority and port; each target is 127.0.0.1. */
 let zone: Record<string, [priority: number, port: number][]> = {};

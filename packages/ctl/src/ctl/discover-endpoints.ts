@@ -1,9 +1,9 @@
 import { promises as dns } from "node:dns";
 import { goQuote, messageOf } from "@kvorum/base";
-import { CtlError } from "../cli/ctl-error.js";
-import type { FlagValues } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import type { globals } from "./globals.js";
+import { CtlError } from "../cli/ctl-error.ts";
+import type { FlagValues } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import type { globals } from "./globals.ts";
 
 /**
  * The endpoints that the SRV records of --discovery-srv name: those with TLS first, each group by

@@ -1,4 +1,4 @@
-import { flag } from "../cli/flags.js";
+import { flag } from "../cli/flags.ts";
 
 /** The flags that every verb of kvorumctl takes; etcdctl's, with its defaults. */
 export const globals = {

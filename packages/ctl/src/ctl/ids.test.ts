@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { memberCalled } from "./ids.js";
+import { memberCalled } from "./ids.ts";
 
 const members = [
   { ID: 0xa1n, name: "db" },

@@ -1,7 +1,7 @@
 import { goQuote, hexId } from "@kvorum/base";
 import type { Member } from "@kvorum/client";
-import { badArguments } from "../cli/ctl-error.js";
-import { parseInteger, saturated } from "../cli/flags.js";
+import { badArguments } from "../cli/ctl-error.ts";
+import { parseInteger, saturated } from "../cli/flags.ts";
 
 /** A lease id in hex. @throws CtlError "badArguments" with `what` in front */
 export function parseLease(text: string, what: string): bigint {

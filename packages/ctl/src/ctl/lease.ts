@@ -1,9 +1,9 @@
-import { badArguments, failure } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import type { Group } from "../cli/verb.js";
-import { hex16 } from "../output/go-text.js";
-import { type CtlContext, ctlVerb } from "./context.js";
-import { parseDecimal, parseLease } from "./ids.js";
+import { badArguments, failure } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import type { Group } from "../cli/verb.ts";
+import { hex16 } from "../output/go-text.ts";
+import { type CtlContext, ctlVerb } from "./context.ts";
+import { parseDecimal, parseLease } from "./ids.ts";
 
 const grant = ctlVerb({
   name: "grant",

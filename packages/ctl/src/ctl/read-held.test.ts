@@ -1,8 +1,8 @@
 import { Client, ClientError } from "@kvorum/client";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startTestNode } from "../test-node.js";
-import { run } from "../test-support.js";
-import { kvorumctl } from "./kvorumctl-tool.js";
+import { startTestNode } from "../test-node.ts";
+import { run } from "../test-support.ts";
+import { kvorumctl } from "./kvorumctl-tool.ts";
 
 test.each([
   ["lock", "name"],

@@ -1,8 +1,8 @@
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { startTestNode, type TestNode } from "../test-node.js";
-import { memorySink, type Ran, type RunOptions, run } from "../test-support.js";
-import { kvorumctl } from "./kvorumctl-tool.js";
+import { startTestNode, type TestNode } from "../test-node.ts";
+import { memorySink, type Ran, type RunOptions, run } from "../test-support.ts";
+import { kvorumctl } from "./kvorumctl-tool.ts";
 
 /** The verbs that wait and hold: lock and elect. */
 

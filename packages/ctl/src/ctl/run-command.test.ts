@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { CtlContext } from "./context.js";
-import { runCommand } from "./run-command.js";
+import type { CtlContext } from "./context.ts";
+import { runCommand } from "./run-command.ts";
 
 test("a value that no environment takes is a fault of the command", async () => {
   const context = { io: { env: {}, stdout: {}, stderr: {} } } as CtlContext;

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { goQuote } from "@kvorum/base";
-import type { CtlContext } from "./context.js";
+import type { CtlContext } from "./context.ts";
 
 /** How a command failed: a message, and its exit status (-1 if a signal ended it). */
 export interface CommandFault {

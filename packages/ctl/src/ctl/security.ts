@@ -1,10 +1,10 @@
 import { editsBetween, isLoopbackHost, lettersOf } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import type { AuthOptions, TlsCertificates, TlsOptions } from "@kvorum/client";
-import { badArguments, CtlError } from "../cli/ctl-error.js";
-import type { Io } from "../cli/io.js";
-import { systemText } from "../output/system-text.js";
-import { checkKeyPair, type PemFile, pemOf } from "./check-key-pair.js";
+import { badArguments, CtlError } from "../cli/ctl-error.ts";
+import type { Io } from "../cli/io.ts";
+import { systemText } from "../output/system-text.ts";
+import { checkKeyPair, type PemFile, pemOf } from "./check-key-pair.ts";
 
 /** The TLS flags; an empty path means that none was given. */
 export interface TlsFlags {

@@ -4,9 +4,9 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.js";
-import { run } from "../test-support.js";
-import { kvorumctl } from "./kvorumctl-tool.js";
+import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.ts";
+import { run } from "../test-support.ts";
+import { kvorumctl } from "./kvorumctl-tool.ts";
 
 /** A server whose certificate vouches for itself alone, as --auto-tls makes it. */
 let node: TestNode;

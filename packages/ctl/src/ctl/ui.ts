@@ -1,6 +1,6 @@
-import { badArguments } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import { ctlVerb } from "./context.js";
+import { badArguments } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import { ctlVerb } from "./context.ts";
 
 const DESCRIPTION = `Serves the web console to a browser on this machine
 
@@ -24,7 +24,7 @@ export const ui = ctlVerb({
     if (args.length > 0) throw badArguments("ui takes no arguments");
     if (flags.port > 65_535) throw badArguments(`--port ${flags.port} is above 65535`);
     // Much of the server's code, which no other verb needs.
-    const { serveConsole } = await import("../ui/serve-console.js");
+    const { serveConsole } = await import("../ui/serve-console.ts");
     // Wrong credentials are told here, and not by a console that does not work.
     await context.client();
     const client = await context.clientOptions();

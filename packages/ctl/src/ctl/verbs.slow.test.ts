@@ -4,10 +4,10 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.js";
-import { type Ran, type RunOptions, run } from "../test-support.js";
-import { kvorumutl } from "../utl/kvorumutl-tool.js";
-import { kvorumctl } from "./kvorumctl-tool.js";
+import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.ts";
+import { type Ran, type RunOptions, run } from "../test-support.ts";
+import { kvorumutl } from "../utl/kvorumutl-tool.ts";
+import { kvorumctl } from "./kvorumctl-tool.ts";
 
 let node: TestNode;
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { memorySink } from "../test-support.js";
-import { Display } from "./display.js";
-import type { ResultKind, Results } from "./results.js";
+import { memorySink } from "../test-support.ts";
+import { Display } from "./display.ts";
+import type { ResultKind, Results } from "./results.ts";
 
 const header = {
   clusterId: 15855413476075280080n,

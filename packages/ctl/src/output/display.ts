@@ -1,13 +1,13 @@
-import { CtlError } from "../cli/ctl-error.js";
-import type { Sink } from "../cli/io.js";
-import { fields } from "./fields.js";
-import type { Formatter } from "./formatter.js";
-import { GatheredSink } from "./gathered-sink.js";
-import { json } from "./json.js";
-import { protobuf } from "./protobuf.js";
-import type { ResultKind, Results } from "./results.js";
-import { simple } from "./simple.js";
-import { table } from "./table.js";
+import { CtlError } from "../cli/ctl-error.ts";
+import type { Sink } from "../cli/io.ts";
+import { fields } from "./fields.ts";
+import type { Formatter } from "./formatter.ts";
+import { GatheredSink } from "./gathered-sink.ts";
+import { json } from "./json.ts";
+import { protobuf } from "./protobuf.ts";
+import type { ResultKind, Results } from "./results.ts";
+import { simple } from "./simple.ts";
+import { table } from "./table.ts";
 
 const FORMATTERS: Readonly<Record<string, Formatter>> = { simple, json, fields, table, protobuf };
 

@@ -1,9 +1,9 @@
 import { authpb, etcdserverpb, mvccpb } from "@kvorum/api";
 import { goQuote, hexId } from "@kvorum/base";
 import type { KeyValue, ResponseHeader, TxnResponse } from "@kvorum/client";
-import type { Formatter, Printer } from "./formatter.js";
-import { hex16 } from "./go-text.js";
-import type { Results } from "./results.js";
+import type { Formatter, Printer } from "./formatter.ts";
+import { hex16 } from "./go-text.ts";
+import type { Results } from "./results.ts";
 
 /** `-w fields`: one `"Name" : value` a line. */
 export const fields: Formatter = {

@@ -1,5 +1,5 @@
-import type { Sink } from "../cli/io.js";
-import type { ResultKind, Results } from "./results.js";
+import type { Sink } from "../cli/io.ts";
+import type { ResultKind, Results } from "./results.ts";
 
 /** One output format. A result that it has no method for is "not supported as output format". */
 export type Formatter = {

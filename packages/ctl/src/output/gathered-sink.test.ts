@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { GatheredSink } from "./gathered-sink.js";
+import { GatheredSink } from "./gathered-sink.ts";
 
 test("texts and bytes of any length come out in order, also for a sink that keeps them", () => {
   const prng = createPrng(1);

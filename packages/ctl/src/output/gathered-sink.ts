@@ -1,4 +1,4 @@
-import type { Sink } from "../cli/io.js";
+import type { Sink } from "../cli/io.ts";
 
 /** What is written in one go. Source: the capacity of a pipe on Linux. */
 const WRITE_BYTES = 64 * 1024;

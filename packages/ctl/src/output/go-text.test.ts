@@ -1,7 +1,7 @@
 import { humanBytes } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { goJson, omitEmpty } from "./go-json.js";
-import { hex16, padded16 } from "./go-text.js";
+import { goJson, omitEmpty } from "./go-json.ts";
+import { hex16, padded16 } from "./go-text.ts";
 
 test.each([
   [0, "0 B"],

@@ -1,8 +1,8 @@
 import { hexId } from "@kvorum/base";
 import type { KeyValue, Member, ResponseHeader, TxnResponse, WatchEvent } from "@kvorum/client";
-import type { Formatter, Printer } from "./formatter.js";
-import { type GoJson, omitEmpty, writeGoJson } from "./go-json.js";
-import type { Results } from "./results.js";
+import type { Formatter, Printer } from "./formatter.ts";
+import { type GoJson, omitEmpty, writeGoJson } from "./go-json.ts";
+import type { Results } from "./results.ts";
 
 /** `-w json`: the response structs of etcd's client as Go's encoding/json writes them. */
 export const json: Formatter = {

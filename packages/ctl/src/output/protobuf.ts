@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { AuthResponse, GetResponse } from "@kvorum/client";
-import type { Formatter, Printer } from "./formatter.js";
+import type { Formatter, Printer } from "./formatter.ts";
 
 /** `-w protobuf`: the response as it came over the wire. */
 export const protobuf: Formatter = {

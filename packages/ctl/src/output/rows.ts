@@ -1,6 +1,6 @@
 import { hexId, humanBytes } from "@kvorum/base";
 import type { MemberListResponse } from "@kvorum/client";
-import type { EndpointHash, EndpointHealth, EndpointStatus } from "./results.js";
+import type { EndpointHash, EndpointHealth, EndpointStatus } from "./results.ts";
 
 /** A result as rows, which the simple format joins with commas and the table draws. */
 export interface Rows {

@@ -1,12 +1,12 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { hexId } from "@kvorum/base";
 import type { TxnResponse } from "@kvorum/client";
-import type { Formatter, Printer } from "./formatter.js";
-import { hex16, padded16 } from "./go-text.js";
-import { printPair } from "./pair.js";
-import type { Results } from "./results.js";
-import { hashRows, memberRows, type Rows, statusRows } from "./rows.js";
-import { simpleAuth } from "./simple-auth.js";
+import type { Formatter, Printer } from "./formatter.ts";
+import { hex16, padded16 } from "./go-text.ts";
+import { printPair } from "./pair.ts";
+import type { Results } from "./results.ts";
+import { hashRows, memberRows, type Rows, statusRows } from "./rows.ts";
+import { simpleAuth } from "./simple-auth.ts";
 
 /** The format of `-w simple`, the default. */
 export const simple: Formatter = {

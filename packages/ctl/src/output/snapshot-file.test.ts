@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { claimFile } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { writeSnapshotFile } from "./snapshot-file.js";
+import { writeSnapshotFile } from "./snapshot-file.ts";
 
 test("a save takes the place of a leftover, and not of one that is under way", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-save-"));

@@ -1,8 +1,8 @@
 // Writes a snapshot to a file, with etcdctl's error messages.
 import { cleanUpAfter, type File, syncPath, systemCode, writeGathered } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { CtlError } from "../cli/ctl-error.js";
-import { systemText } from "./system-text.js";
+import { CtlError } from "../cli/ctl-error.ts";
+import { systemText } from "./system-text.ts";
 
 /**
  * Writes `<path>.part` and renames it to `path` once it is complete and on disk. On failure it is

@@ -1,6 +1,6 @@
 import CliTable from "cli-table3";
-import type { Formatter } from "./formatter.js";
-import { hashRows, healthRows, memberRows, type Rows, statusRows } from "./rows.js";
+import type { Formatter } from "./formatter.ts";
+import { hashRows, healthRows, memberRows, type Rows, statusRows } from "./rows.ts";
 
 /** Box-drawn tables: headers in capitals and centered, cells to the right. */
 export const table: Formatter = {

@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { ConsoleKeys } from "./console-keys.js";
-import { ConsoleServer } from "./console-server.js";
+import { ConsoleKeys } from "./console-keys.ts";
+import { ConsoleServer } from "./console-server.ts";
 
 let keys: ConsoleKeys;
 let server: ConsoleServer;

@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { type HttpHandler, isOfOtherSite, namesThisMachine, SAFE_HEADERS } from "@kvorum/server/ui";
-import type { ConsoleKeys } from "./console-keys.js";
+import type { ConsoleKeys } from "./console-keys.ts";
 
 /** The same limit as a member's: a browser sends the cookies of all ports of the host. */
 const HEAD_BYTES_MAX = 64 * 1024;

@@ -2,7 +2,7 @@ import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openBrowser } from "./open-browser.js";
+import { openBrowser } from "./open-browser.ts";
 
 const ADDRESS = "http://127.0.0.1:1/folder/#secret";
 

@@ -9,12 +9,12 @@ import {
   RemoteApi,
   UiHost,
 } from "@kvorum/server/ui";
-import { failure } from "../cli/ctl-error.js";
-import type { Io } from "../cli/io.js";
-import { logLine } from "../cli/log-line.js";
-import { ConsoleKeys } from "./console-keys.js";
-import { ConsoleServer } from "./console-server.js";
-import { openBrowser } from "./open-browser.js";
+import { failure } from "../cli/ctl-error.ts";
+import type { Io } from "../cli/io.ts";
+import { logLine } from "../cli/log-line.ts";
+import { ConsoleKeys } from "./console-keys.ts";
+import { ConsoleServer } from "./console-server.ts";
+import { openBrowser } from "./open-browser.ts";
 
 export interface ServeConsoleOptions {
   readonly io: Io;

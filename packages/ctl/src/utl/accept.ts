@@ -1,12 +1,12 @@
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { SalvageReport } from "@kvorum/server/salvage";
-import { CtlError, failure } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import { utlVerb } from "./context.js";
-import { asOwner } from "./owner/as-owner.js";
-import { describeOutcome, describeSalvage, reasonsForForce } from "./salvage-report.js";
-import { backendFlag, stoppedMember } from "./stopped-member.js";
+import { CtlError, failure } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import { utlVerb } from "./context.ts";
+import { asOwner } from "./owner/as-owner.ts";
+import { describeOutcome, describeSalvage, reasonsForForce } from "./salvage-report.ts";
+import { backendFlag, stoppedMember } from "./stopped-member.ts";
 
 export const accept = utlVerb({
   name: "accept",

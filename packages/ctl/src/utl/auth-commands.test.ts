@@ -1,7 +1,7 @@
 import { authpb } from "@kvorum/api";
 import { utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { authCommands } from "./auth-commands.js";
+import { authCommands } from "./auth-commands.ts";
 
 const latin1 = (text: string) => Buffer.from(text, "latin1");
 

@@ -15,8 +15,8 @@ import {
 import { superviseChecks } from "@kvorum/conformance/supervisor";
 import { type Verdict, verdictText } from "@kvorum/conformance/verdict";
 import { expect, onTestFinished, type TestContext, test } from "vitest";
-import { run } from "../test-support.js";
-import { kvorumutl } from "./kvorumutl-tool.js";
+import { run } from "../test-support.ts";
+import { kvorumutl } from "./kvorumutl-tool.ts";
 
 const PATIENCE_MS = 300_000;
 

@@ -1,9 +1,9 @@
 import { tmpdir } from "node:os";
 import { type Verdict, verdictText } from "@kvorum/conformance/verdict";
-import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import { formatOf, utlVerb } from "./context.js";
+import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import { formatOf, utlVerb } from "./context.ts";
 
 const FORMATS: Readonly<Record<string, (verdict: Verdict) => string>> = {
   simple: verdictText,

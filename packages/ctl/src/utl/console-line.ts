@@ -1,5 +1,5 @@
 import { nodeClock } from "@kvorum/base/node";
-import type { Io } from "../cli/io.js";
+import type { Io } from "../cli/io.ts";
 
 export type ConsoleField = string | number | boolean | readonly string[];
 

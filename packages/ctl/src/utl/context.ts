@@ -1,7 +1,7 @@
-import { CtlError } from "../cli/ctl-error.js";
-import { type Flags, type FlagValues, flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import { type Verb, type VerbSpec, verb } from "../cli/verb.js";
+import { CtlError } from "../cli/ctl-error.ts";
+import { type Flags, type FlagValues, flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import { type Verb, type VerbSpec, verb } from "../cli/verb.ts";
 
 /** The flags that every verb of kvorumutl takes. */
 export const globals = {

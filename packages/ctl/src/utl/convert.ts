@@ -9,13 +9,13 @@ import type {
   DiskSpace,
 } from "@kvorum/server/convert";
 import { engineOf, loadStoredEngine, readStoredEngine } from "@kvorum/server/storage";
-import { CtlError, failure } from "../cli/ctl-error.js";
-import { type FlagValues, flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import { consoleLine, consoleWarning } from "./console-line.js";
-import { type UtlContext, utlVerb } from "./context.js";
-import { asOwner } from "./owner/as-owner.js";
-import { lockWithin } from "./stopped-member.js";
+import { CtlError, failure } from "../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import { consoleLine, consoleWarning } from "./console-line.ts";
+import { type UtlContext, utlVerb } from "./context.ts";
+import { asOwner } from "./owner/as-owner.ts";
+import { lockWithin } from "./stopped-member.ts";
 
 const flags = {
   "data-dir": flag.string("Required. Path to the data directory of a stopped member"),

@@ -2,10 +2,10 @@ import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { loadEngine, lockDirectory } from "@kvorum/backends";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { kvorumctl } from "../ctl/kvorumctl-tool.js";
-import { startTestNode, type TestNode } from "../test-node.js";
-import { type Ran, run } from "../test-support.js";
-import { kvorumutl } from "./kvorumutl-tool.js";
+import { kvorumctl } from "../ctl/kvorumctl-tool.ts";
+import { startTestNode, type TestNode } from "../test-node.ts";
+import { type Ran, run } from "../test-support.ts";
+import { kvorumutl } from "./kvorumutl-tool.ts";
 
 let node: TestNode;
 let restored: Ran;

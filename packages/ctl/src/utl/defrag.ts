@@ -7,13 +7,13 @@ import type {
   OpenedToDefragment,
   StoppedStoreLocation,
 } from "@kvorum/server/offline";
-import { failure } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import { type ConsoleField, consoleLine } from "./console-line.js";
-import { utlVerb } from "./context.js";
-import { asOwner } from "./owner/as-owner.js";
-import { backendFlag, stoppedMember } from "./stopped-member.js";
+import { failure } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import { type ConsoleField, consoleLine } from "./console-line.ts";
+import { utlVerb } from "./context.ts";
+import { asOwner } from "./owner/as-owner.ts";
+import { backendFlag, stoppedMember } from "./stopped-member.ts";
 
 export const defrag = utlVerb({
   name: "defrag",

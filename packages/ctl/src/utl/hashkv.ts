@@ -1,9 +1,9 @@
 import { type FileHash, hashKvOfFile } from "@kvorum/backends/boltfile";
-import { CtlError } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import { drawTable } from "../output/table.js";
-import { formatOf, utlVerb } from "./context.js";
-import { readSnapshot } from "./snapshot-status.js";
+import { CtlError } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import { drawTable } from "../output/table.ts";
+import { formatOf, utlVerb } from "./context.ts";
+import { readSnapshot } from "./snapshot-status.ts";
 
 export const hashKv = utlVerb({
   name: "hashkv",

@@ -1,20 +1,20 @@
-import { completionVerb } from "../cli/completion-verb.js";
-import type { FlagValues } from "../cli/flags.js";
-import type { Tool } from "../cli/program.js";
-import { versionText } from "../cli/version.js";
-import { accept } from "./accept.js";
-import { backupList } from "./backup/list.js";
-import { backupRestore } from "./backup/restore.js";
-import { backupVerify } from "./backup/verify.js";
-import { checkEngine } from "./check-engine.js";
-import { globals, type UtlContext, utlVerb } from "./context.js";
-import { convert } from "./convert.js";
-import { defrag } from "./defrag.js";
-import { hashKv } from "./hashkv.js";
-import { repair } from "./repair.js";
-import { snapshotRestore } from "./snapshot-restore.js";
-import { snapshotSave } from "./snapshot-save.js";
-import { snapshotStatus } from "./snapshot-status.js";
+import { completionVerb } from "../cli/completion-verb.ts";
+import type { FlagValues } from "../cli/flags.ts";
+import type { Tool } from "../cli/program.ts";
+import { versionText } from "../cli/version.ts";
+import { accept } from "./accept.ts";
+import { backupList } from "./backup/list.ts";
+import { backupRestore } from "./backup/restore.ts";
+import { backupVerify } from "./backup/verify.ts";
+import { checkEngine } from "./check-engine.ts";
+import { globals, type UtlContext, utlVerb } from "./context.ts";
+import { convert } from "./convert.ts";
+import { defrag } from "./defrag.ts";
+import { hashKv } from "./hashkv.ts";
+import { repair } from "./repair.ts";
+import { snapshotRestore } from "./snapshot-restore.ts";
+import { snapshotSave } from "./snapshot-save.ts";
+import { snapshotStatus } from "./snapshot-status.ts";
 
 const version = utlVerb({
   name: "version",

@@ -1,8 +1,8 @@
 import { readBoltFile, type SnapshotStatus, snapshotStatus } from "@kvorum/backends/boltfile";
 import { type File, humanBytes } from "@kvorum/base";
-import { drawTable } from "../output/table.js";
-import { formatOf, type UtlContext } from "./context.js";
-import { readSnapshot } from "./snapshot-status.js";
+import { drawTable } from "../output/table.ts";
+import { formatOf, type UtlContext } from "./context.ts";
+import { readSnapshot } from "./snapshot-status.ts";
 
 type LegacyStatus = Omit<SnapshotStatus, "version">;
 

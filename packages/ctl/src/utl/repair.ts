@@ -5,14 +5,14 @@ import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { Plan, PlanContext, RepairReport, SourceContext } from "@kvorum/server/repair";
 import { engineOf, loadStoredEngine, readStoredEngine } from "@kvorum/server/storage";
-import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
-import { type FlagValues, flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import { archiveFlags, withArchive } from "./backup/archive-access.js";
-import { consoleLine, consoleWarning } from "./console-line.js";
-import { type UtlContext, utlVerb } from "./context.js";
-import { asOwner } from "./owner/as-owner.js";
-import { lockWithin } from "./stopped-member.js";
+import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import { archiveFlags, withArchive } from "./backup/archive-access.ts";
+import { consoleLine, consoleWarning } from "./console-line.ts";
+import { type UtlContext, utlVerb } from "./context.ts";
+import { asOwner } from "./owner/as-owner.ts";
+import { lockWithin } from "./stopped-member.ts";
 
 // The WAL decides which timeline is the member's.
 const { timeline: _, ...accessFlags } = archiveFlags;

@@ -2,8 +2,8 @@ import { etcdserverpb } from "@kvorum/api";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
-import type { Io } from "../cli/io.js";
-import { consoleWarning } from "./console-line.js";
+import type { Io } from "../cli/io.ts";
+import { consoleWarning } from "./console-line.ts";
 
 const { AlarmMember, AlarmType } = etcdserverpb;
 

@@ -2,7 +2,7 @@
 import type { Bucket } from "@kvorum/backends";
 import { goQuote, hexId } from "@kvorum/base";
 import type { Losses, Origins, RevisionRange, SalvageReport } from "@kvorum/server/salvage";
-import { authCommands } from "./auth-commands.js";
+import { authCommands } from "./auth-commands.ts";
 
 const KEEPS_ALL = "Nothing is given up, and the member stays in its cluster.";
 

@@ -4,14 +4,14 @@ import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import { type RestoreOptions, type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
-import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
-import { type FlagValues, flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import type { Invocation } from "../cli/verb.js";
-import { consoleLine } from "./console-line.js";
-import { utlVerb } from "./context.js";
-import { restoreAsOwner } from "./owner/as-owner.js";
-import { warnOfAlarms } from "./restored-alarms.js";
+import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import type { Invocation } from "../cli/verb.ts";
+import { consoleLine } from "./console-line.ts";
+import { utlVerb } from "./context.ts";
+import { restoreAsOwner } from "./owner/as-owner.ts";
+import { warnOfAlarms } from "./restored-alarms.ts";
 
 export const restoreFlags = {
   "data-dir": flag.string("Path to the output data directory"),

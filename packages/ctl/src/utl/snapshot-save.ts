@@ -4,15 +4,15 @@ import type { BoltStream } from "@kvorum/backends/boltfile";
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { ExportOptions, ExportReport } from "@kvorum/server/offline";
-import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import type { Io } from "../cli/io.js";
-import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.js";
-import { consoleWarning } from "./console-line.js";
-import { utlVerb } from "./context.js";
-import { asOwner } from "./owner/as-owner.js";
-import { refuseLinksTo } from "./owner/path-walk.js";
-import { backendFlag, lockWithin, stoppedMember } from "./stopped-member.js";
+import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import type { Io } from "../cli/io.ts";
+import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.ts";
+import { consoleWarning } from "./console-line.ts";
+import { utlVerb } from "./context.ts";
+import { asOwner } from "./owner/as-owner.ts";
+import { refuseLinksTo } from "./owner/path-walk.ts";
+import { backendFlag, lockWithin, stoppedMember } from "./stopped-member.ts";
 
 /** etcdutl has no such verb: etcd's data directory holds a db file that can be copied. */
 export const snapshotSave = utlVerb({

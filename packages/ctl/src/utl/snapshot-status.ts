@@ -2,12 +2,12 @@ import { snapshotStatus as readStatus, type SnapshotStatus } from "@kvorum/backe
 import { type File, humanBytes } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { refuseAsSnapshot } from "@kvorum/server/storage";
-import { badArguments, CtlError, failure } from "../cli/ctl-error.js";
-import { goJson } from "../output/go-json.js";
-import type { Rows } from "../output/rows.js";
-import { systemText } from "../output/system-text.js";
-import { drawTable } from "../output/table.js";
-import { formatOf, utlVerb } from "./context.js";
+import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
+import { goJson } from "../output/go-json.ts";
+import type { Rows } from "../output/rows.ts";
+import { systemText } from "../output/system-text.ts";
+import { drawTable } from "../output/table.ts";
+import { formatOf, utlVerb } from "./context.ts";
 
 export const snapshotStatus = utlVerb({
   name: "status",

@@ -9,10 +9,10 @@ import {
 } from "@kvorum/backends";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { StoppedStoreLocation } from "@kvorum/server/offline";
-import { CtlError } from "../cli/ctl-error.js";
-import { flag } from "../cli/flags.js";
-import { consoleWarning } from "./console-line.js";
-import type { UtlContext } from "./context.js";
+import { CtlError } from "../cli/ctl-error.ts";
+import { flag } from "../cli/flags.ts";
+import { consoleWarning } from "./console-line.ts";
+import type { UtlContext } from "./context.ts";
 
 /** Between two tries to take the lock. Source: bbolt's flockRetryTimeout. */
 const LOCK_RETRY_MS = 50;

@@ -1,5 +1,5 @@
-import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, Setting, WINDOW_BYTES_MAX } from "../http2/frame.js";
-import { ErrorCode, Http2Error, protocolError } from "../http2/http2-error.js";
+import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, Setting, WINDOW_BYTES_MAX } from "../http2/frame.ts";
+import { ErrorCode, Http2Error, protocolError } from "../http2/http2-error.ts";
 
 /** The values in a client's SETTINGS frame that matter to a server that never pushes. */
 export interface ClientSettings {

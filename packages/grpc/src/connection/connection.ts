@@ -1,34 +1,34 @@
 import type { Socket } from "node:net";
 import { startLivenessTimer, type Timer } from "@kvorum/base";
-import { ConnectionWindow } from "../flow-control/connection-window.js";
-import { StreamWindows } from "../flow-control/stream-windows.js";
-import { Flag, INITIAL_WINDOW_BYTES, Setting, STREAM_ID_MAX } from "../http2/frame.js";
-import { FrameParser } from "../http2/frame-parser.js";
+import { ConnectionWindow } from "../flow-control/connection-window.ts";
+import { StreamWindows } from "../flow-control/stream-windows.ts";
+import { Flag, INITIAL_WINDOW_BYTES, Setting, STREAM_ID_MAX } from "../http2/frame.ts";
+import { FrameParser } from "../http2/frame-parser.ts";
 import {
   writeGoAway,
   writePing,
   writeResetStream,
   writeSettings,
   writeWindowUpdate,
-} from "../http2/frame-writer.js";
-import { ErrorCode, Http2Error } from "../http2/http2-error.js";
-import type { Output } from "../http2/output.js";
-import type { Http2Handler } from "../http2-exchange.js";
-import { initialWindowBytesOf } from "../limits.js";
-import { SendBudget } from "../send/send-budget.js";
-import { Sender } from "../send/sender.js";
-import type { ServerContext } from "../server-context.js";
-import { ClosedStreams } from "../stream/closed-streams.js";
-import { MessageReceiver } from "../stream/message-receiver.js";
-import { RequestReceiver } from "../stream/request-receiver.js";
-import type { Stream } from "../stream/stream.js";
-import { StreamTable } from "../stream/stream-table.js";
-import type { Method, Peer } from "../types.js";
-import { FloodGuard } from "./flood-guard.js";
-import { FrameReceiver } from "./frame-receiver.js";
-import { Keepalive } from "./keepalive.js";
-import { PingAcks } from "./ping-acks.js";
-import type { Backlog, Reader, ReadFrom } from "./read-scheduler.js";
+} from "../http2/frame-writer.ts";
+import { ErrorCode, Http2Error } from "../http2/http2-error.ts";
+import type { Output } from "../http2/output.ts";
+import type { Http2Handler } from "../http2-exchange.ts";
+import { initialWindowBytesOf } from "../limits.ts";
+import { SendBudget } from "../send/send-budget.ts";
+import { Sender } from "../send/sender.ts";
+import type { ServerContext } from "../server-context.ts";
+import { ClosedStreams } from "../stream/closed-streams.ts";
+import { MessageReceiver } from "../stream/message-receiver.ts";
+import { RequestReceiver } from "../stream/request-receiver.ts";
+import type { Stream } from "../stream/stream.ts";
+import { StreamTable } from "../stream/stream-table.ts";
+import type { Method, Peer } from "../types.ts";
+import { FloodGuard } from "./flood-guard.ts";
+import { FrameReceiver } from "./frame-receiver.ts";
+import { Keepalive } from "./keepalive.ts";
+import { PingAcks } from "./ping-acks.ts";
+import type { Backlog, Reader, ReadFrom } from "./read-scheduler.ts";
 
 /** Distinguishes the ack of the drain's PING from that of a keepalive PING. */
 const DRAIN_PING = Buffer.from("kv-drain", "latin1");

@@ -1,5 +1,5 @@
-import { ErrorCode, Http2Error } from "../http2/http2-error.js";
-import type { TransportLimits } from "../limits.js";
+import { ErrorCode, Http2Error } from "../http2/http2-error.ts";
+import type { TransportLimits } from "../limits.ts";
 
 /** Refills at a steady rate, up to a burst size. */
 class TokenBucket {

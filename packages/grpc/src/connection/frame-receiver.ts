@@ -1,16 +1,16 @@
 // Step 1 of the write path: bytes of a connection become frames, and these a message.
 
-import type { ConnectionWindow } from "../flow-control/connection-window.js";
-import { Flag, FrameType } from "../http2/frame.js";
-import type { FrameSink } from "../http2/frame-parser.js";
-import { writeSettingsAck } from "../http2/frame-writer.js";
-import { ErrorCode, Http2Error, protocolError } from "../http2/http2-error.js";
-import type { Sender } from "../send/sender.js";
-import type { RequestHost, RequestReceiver } from "../stream/request-receiver.js";
-import type { Stream } from "../stream/stream.js";
-import { readSettings } from "./client-settings.js";
-import type { Keepalive } from "./keepalive.js";
-import type { PingAcks } from "./ping-acks.js";
+import type { ConnectionWindow } from "../flow-control/connection-window.ts";
+import { Flag, FrameType } from "../http2/frame.ts";
+import type { FrameSink } from "../http2/frame-parser.ts";
+import { writeSettingsAck } from "../http2/frame-writer.ts";
+import { ErrorCode, Http2Error, protocolError } from "../http2/http2-error.ts";
+import type { Sender } from "../send/sender.ts";
+import type { RequestHost, RequestReceiver } from "../stream/request-receiver.ts";
+import type { Stream } from "../stream/stream.ts";
+import { readSettings } from "./client-settings.ts";
+import type { Keepalive } from "./keepalive.ts";
+import type { PingAcks } from "./ping-acks.ts";
 
 /** What the frame receiver needs from its connection, beyond opening requests. */
 export interface FrameHost extends RequestHost {

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { defaultLimits } from "../limits.js";
-import { Keepalive } from "./keepalive.js";
+import { defaultLimits } from "../limits.ts";
+import { Keepalive } from "./keepalive.ts";
 
 const HOUR_MS = 3_600_000;
 

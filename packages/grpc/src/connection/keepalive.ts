@@ -1,6 +1,6 @@
 import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
-import { ErrorCode, Http2Error } from "../http2/http2-error.js";
-import type { TransportLimits } from "../limits.js";
+import { ErrorCode, Http2Error } from "../http2/http2-error.ts";
+import type { TransportLimits } from "../limits.ts";
 
 export interface KeepaliveOptions {
   /** A client that pings more often than this is told to go away: --grpc-keepalive-min-time. */

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
-import { Flag, FrameType } from "../http2/frame.js";
-import { defaultLimits } from "../limits.js";
-import { FakeClock, type Harness, startHarness } from "../testing/harness.js";
+import { Flag, FrameType } from "../http2/frame.ts";
+import { defaultLimits } from "../limits.ts";
+import { FakeClock, type Harness, startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -10,7 +10,7 @@ import {
   RawClient,
   requestFields,
   unaryRequest,
-} from "../testing/raw-client.js";
+} from "../testing/raw-client.ts";
 
 const UNARY = "/test.Echo/Unary";
 const MEASURING = frame(FrameType.PING, 0, 0, Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]));

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { Flag } from "../http2/frame.js";
-import { writePing } from "../http2/frame-writer.js";
-import type { Output } from "../http2/output.js";
+import { Flag } from "../http2/frame.ts";
+import { writePing } from "../http2/frame-writer.ts";
+import type { Output } from "../http2/output.ts";
 
 /** What grpc-go puts into the pings that measure bandwidth. Source: its bdp_estimator.go. */
 const MEASURING_PING = Buffer.from([2, 4, 16, 16, 9, 14, 7, 7]);

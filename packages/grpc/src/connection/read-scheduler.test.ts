@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { defaultLimits } from "../limits.js";
-import { type Backlog, type Reader, type ReadFrom, ReadScheduler } from "./read-scheduler.js";
+import { defaultLimits } from "../limits.ts";
+import { type Backlog, type Reader, type ReadFrom, ReadScheduler } from "./read-scheduler.ts";
 
 const KIB = 1024;
 const LIMITS = {

@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import type { TransportLimits } from "../limits.js";
+import type { TransportLimits } from "../limits.ts";
 
 /** Data that a connection has sent faster than it can be processed, in order. */
 export interface Backlog {

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
-import { Flag, FrameType } from "../http2/frame.js";
-import { type Harness, startHarness } from "../testing/harness.js";
+import { Flag, FrameType } from "../http2/frame.ts";
+import { type Harness, startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   grpcMessage,
@@ -9,7 +9,7 @@ import {
   requestFields,
   uint32,
   unaryRequest,
-} from "../testing/raw-client.js";
+} from "../testing/raw-client.ts";
 
 let harness: Harness;
 

@@ -1,11 +1,11 @@
 import type { Clock } from "@kvorum/base";
-import { writeWindowUpdate } from "../http2/frame-writer.js";
-import { ErrorCode, Http2Error } from "../http2/http2-error.js";
-import type { Output } from "../http2/output.js";
-import { distance, type TransportLimits } from "../limits.js";
-import type { ServerContext } from "../server-context.js";
-import { DistanceCredit } from "./distance-credit.js";
-import { ReceiveWindow } from "./receive-window.js";
+import { writeWindowUpdate } from "../http2/frame-writer.ts";
+import { ErrorCode, Http2Error } from "../http2/http2-error.ts";
+import type { Output } from "../http2/output.ts";
+import { distance, type TransportLimits } from "../limits.ts";
+import type { ServerContext } from "../server-context.ts";
+import { DistanceCredit } from "./distance-credit.ts";
+import { ReceiveWindow } from "./receive-window.ts";
 
 type WindowContext = Pick<ServerContext, "limits" | "clock">;
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
-import { CLIENT_PREFACE, Flag, FrameType, INITIAL_WINDOW_BYTES } from "../http2/frame.js";
-import { MESSAGE_PREFIX_BYTES } from "../stream/message-reader.js";
-import { FakeClock, type Harness, startHarness } from "../testing/harness.js";
+import { CLIENT_PREFACE, Flag, FrameType, INITIAL_WINDOW_BYTES } from "../http2/frame.ts";
+import { MESSAGE_PREFIX_BYTES } from "../stream/message-reader.ts";
+import { FakeClock, type Harness, startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -11,7 +11,7 @@ import {
   settingsFrame,
   uint32,
   unaryRequest,
-} from "../testing/raw-client.js";
+} from "../testing/raw-client.ts";
 
 const SMALL_BYTES = 100_000;
 const DISTANT_BYTES = 400_000;

@@ -1,4 +1,4 @@
-import { distance, type TransportLimits } from "../limits.js";
+import { distance, type TransportLimits } from "../limits.ts";
 
 /**
  * Extra receive window beyond `connectionWindowBytes`, so that a distant client can fill its link.

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { Flag, FrameType, Setting } from "../http2/frame.js";
-import { ErrorCode } from "../http2/http2-error.js";
-import { echoMethods, type Harness, startHarness } from "../testing/harness.js";
+import { Flag, FrameType, Setting } from "../http2/frame.ts";
+import { ErrorCode } from "../http2/http2-error.ts";
+import { echoMethods, type Harness, startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -13,8 +13,8 @@ import {
   uint32,
   unaryRequest,
   windowUpdate,
-} from "../testing/raw-client.js";
-import type { MessageSource, Method, StreamCall } from "../types.js";
+} from "../testing/raw-client.ts";
+import type { MessageSource, Method, StreamCall } from "../types.ts";
 
 let harness: Harness;
 let client: RawClient;

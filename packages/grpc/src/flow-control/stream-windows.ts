@@ -1,10 +1,10 @@
-import { Setting } from "../http2/frame.js";
-import { writeSettings, writeWindowUpdate } from "../http2/frame-writer.js";
-import type { Output } from "../http2/output.js";
-import { initialWindowBytesOf } from "../limits.js";
-import type { ServerContext } from "../server-context.js";
-import type { Stream } from "../stream/stream.js";
-import { UploadQueue } from "./uploads/upload-queue.js";
+import { Setting } from "../http2/frame.ts";
+import { writeSettings, writeWindowUpdate } from "../http2/frame-writer.ts";
+import type { Output } from "../http2/output.ts";
+import { initialWindowBytesOf } from "../limits.ts";
+import type { ServerContext } from "../server-context.ts";
+import type { Stream } from "../stream/stream.ts";
+import { UploadQueue } from "./uploads/upload-queue.ts";
 
 interface WindowsHost {
   readonly context: ServerContext;

@@ -1,5 +1,5 @@
-import type { Field } from "../http2/hpack/encoder.js";
-import type { StatusCode } from "../types.js";
+import type { Field } from "../http2/hpack/encoder.ts";
+import type { StatusCode } from "../types.ts";
 
 /**
  * In grpc-message, everything except printable ASCII is escaped, and so is "%".

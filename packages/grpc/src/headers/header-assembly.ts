@@ -1,5 +1,5 @@
-import { ErrorCode, Http2Error } from "../http2/http2-error.js";
-import type { TransportLimits } from "../limits.js";
+import { ErrorCode, Http2Error } from "../http2/http2-error.ts";
+import type { TransportLimits } from "../limits.ts";
 
 /**
  * Puts together a header block that came in HEADERS and CONTINUATION frames (RFC 9113 4.3), within

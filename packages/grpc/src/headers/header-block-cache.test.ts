@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { Flag, FrameType } from "../http2/frame.js";
-import { encodeFields, encodeIndexingField, type Field } from "../http2/hpack/encoder.js";
-import { MethodResolver } from "../method-resolver.js";
-import { type Harness, startHarness } from "../testing/harness.js";
-import { dataFrame, frame, grpcMessage, RawClient, requestFields } from "../testing/raw-client.js";
-import { HeaderBlockCache } from "./header-block-cache.js";
-import { buildRequestHead, type RequestHead } from "./request-head.js";
+import { Flag, FrameType } from "../http2/frame.ts";
+import { encodeFields, encodeIndexingField, type Field } from "../http2/hpack/encoder.ts";
+import { MethodResolver } from "../method-resolver.ts";
+import { type Harness, startHarness } from "../testing/harness.ts";
+import { dataFrame, frame, grpcMessage, RawClient, requestFields } from "../testing/raw-client.ts";
+import { HeaderBlockCache } from "./header-block-cache.ts";
+import { buildRequestHead, type RequestHead } from "./request-head.ts";
 
 let harness: Harness;
 

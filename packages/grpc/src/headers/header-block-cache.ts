@@ -1,5 +1,5 @@
 import { lastingCopy } from "@kvorum/base";
-import type { RequestHead } from "./request-head.js";
+import type { RequestHead } from "./request-head.ts";
 
 interface CacheEntry {
   readonly block: Buffer;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { percentEncode } from "./grpc-status.js";
-import { parseGrpcTimeout } from "./request-head.js";
+import { percentEncode } from "./grpc-status.ts";
+import { parseGrpcTimeout } from "./request-head.ts";
 
 it.each([
   ["1H", 3_600_000],

@@ -1,9 +1,9 @@
-import type { FieldList } from "../http2/hpack/decoder.js";
-import { requests } from "../limits.js";
-import type { MethodResolver } from "../method-resolver.js";
-import { type Metadata, type Method, Status } from "../types.js";
-import { type FieldKind, fieldProblem, isValidValue, knownField } from "./field-rules.js";
-import type { Refusal } from "./grpc-status.js";
+import type { FieldList } from "../http2/hpack/decoder.ts";
+import { requests } from "../limits.ts";
+import type { MethodResolver } from "../method-resolver.ts";
+import { type Metadata, type Method, Status } from "../types.ts";
+import { type FieldKind, fieldProblem, isValidValue, knownField } from "./field-rules.ts";
+import type { Refusal } from "./grpc-status.ts";
 
 const ZERO = 0x30;
 const NINE = 0x39;

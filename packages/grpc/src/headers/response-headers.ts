@@ -1,13 +1,13 @@
-import { Flag, FrameType } from "../http2/frame.js";
-import { writeFrameHeader } from "../http2/frame-writer.js";
+import { Flag, FrameType } from "../http2/frame.ts";
+import { writeFrameHeader } from "../http2/frame-writer.ts";
 import {
   encodeFields,
   encodeIndexingField,
   encodeInteger,
   type Field,
-} from "../http2/hpack/encoder.js";
-import type { Output } from "../http2/output.js";
-import { percentEncode } from "./grpc-status.js";
+} from "../http2/hpack/encoder.ts";
+import type { Output } from "../http2/output.ts";
+import { percentEncode } from "./grpc-status.ts";
 
 /** The smallest table that holds both entries below, RFC 7541 4.1, with room to spare. */
 const TABLE_BYTES_MIN = 4096;

@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { testSeed } from "../testing/harness.js";
-import { frame } from "../testing/raw-client.js";
-import { CLIENT_PREFACE } from "./frame.js";
-import { FrameParser } from "./frame-parser.js";
-import { ErrorCode, Http2Error } from "./http2-error.js";
+import { testSeed } from "../testing/harness.ts";
+import { frame } from "../testing/raw-client.ts";
+import { CLIENT_PREFACE } from "./frame.ts";
+import { FrameParser } from "./frame-parser.ts";
+import { ErrorCode, Http2Error } from "./http2-error.ts";
 
 const FRAME_BYTES_MAX = 16_384;
 

@@ -1,5 +1,5 @@
-import { CLIENT_PREFACE, FRAME_HEADER_BYTES } from "./frame.js";
-import { ErrorCode, Http2Error, protocolError } from "./http2-error.js";
+import { CLIENT_PREFACE, FRAME_HEADER_BYTES } from "./frame.ts";
+import { ErrorCode, Http2Error, protocolError } from "./http2-error.ts";
 
 /**
  * Takes the frames of one connection in order. `bytes[start, end)` is the payload. Positional, since

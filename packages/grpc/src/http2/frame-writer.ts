@@ -1,6 +1,6 @@
-import { Flag, FRAME_HEADER_BYTES, FrameType } from "./frame.js";
-import type { ErrorCode } from "./http2-error.js";
-import type { Output } from "./output.js";
+import { Flag, FRAME_HEADER_BYTES, FrameType } from "./frame.ts";
+import type { ErrorCode } from "./http2-error.ts";
+import type { Output } from "./output.ts";
 
 /** Writers for control frames, and for the header of any frame. */
 

@@ -7,8 +7,8 @@ export {
   FrameType,
   INITIAL_WINDOW_BYTES,
   Setting,
-} from "./frame.js";
-export { FrameParser } from "./frame-parser.js";
+} from "./frame.ts";
+export { FrameParser } from "./frame-parser.ts";
 export {
   writeFrameHeader,
   writePing,
@@ -16,9 +16,9 @@ export {
   writeSettings,
   writeSettingsAck,
   writeWindowUpdate,
-} from "./frame-writer.js";
-export { type FieldList, HpackDecoder } from "./hpack/decoder.js";
-export { encodeFields, encodeIndexingField, encodeInteger } from "./hpack/encoder.js";
-export { STATIC_TABLE_END } from "./hpack/static-table.js";
-export { ErrorCode, Http2Error } from "./http2-error.js";
-export { ChunkPool, Output } from "./output.js";
+} from "./frame-writer.ts";
+export { type FieldList, HpackDecoder } from "./hpack/decoder.ts";
+export { encodeFields, encodeIndexingField, encodeInteger } from "./hpack/encoder.ts";
+export { STATIC_TABLE_END } from "./hpack/static-table.ts";
+export { ErrorCode, Http2Error } from "./http2-error.ts";
+export { ChunkPool, Output } from "./output.ts";

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { type Duplex, PassThrough, Writable } from "node:stream";
 import { describe, expect, it } from "vitest";
-import { ChunkPool, Output } from "./output.js";
+import { ChunkPool, Output } from "./output.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import type { MessagePart, MessageSource } from "../types.js";
+import type { MessagePart, MessageSource } from "../types.ts";
 
 const EMPTY = Buffer.alloc(0);
 /** A chunk with less free space than this is not reused until its writes are done. */

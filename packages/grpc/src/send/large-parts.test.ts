@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { defaultLimits, portions } from "../limits.js";
-import { FakeClock } from "../testing/harness.js";
-import { LargeParts } from "./large-parts.js";
+import { defaultLimits, portions } from "../limits.ts";
+import { FakeClock } from "../testing/harness.ts";
+import { LargeParts } from "./large-parts.ts";
 
 const PART = 1_000_000;
 const SPENT = defaultLimits.sharedQueueBytes * portions.queueShare;

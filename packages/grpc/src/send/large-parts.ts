@@ -1,6 +1,6 @@
 import type { Timer } from "@kvorum/base";
-import { portions } from "../limits.js";
-import type { ServerContext } from "../server-context.js";
+import { portions } from "../limits.ts";
+import type { ServerContext } from "../server-context.ts";
 
 /** A stream whose handler makes large parts. */
 export interface PartMaker {

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { afterEach, expect, test } from "vitest";
-import { RESPONSE_BYTES_MAX } from "../limits.js";
-import { type Harness, startHarness } from "../testing/harness.js";
-import { grpcMessage } from "../testing/raw-client.js";
-import type { Method, UnaryCall } from "../types.js";
+import { RESPONSE_BYTES_MAX } from "../limits.ts";
+import { type Harness, startHarness } from "../testing/harness.ts";
+import { grpcMessage } from "../testing/raw-client.ts";
+import type { Method, UnaryCall } from "../types.ts";
 
 let harness: Harness;
 afterEach(() => harness.close());

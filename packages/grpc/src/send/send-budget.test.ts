@@ -1,12 +1,12 @@
 import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { FrameType, Setting } from "../http2/frame.js";
-import { ErrorCode } from "../http2/http2-error.js";
-import { defaultLimits } from "../limits.js";
-import { FakeClock, type Harness, startHarness } from "../testing/harness.js";
-import { RawClient, unaryRequest, windowUpdate } from "../testing/raw-client.js";
-import type { Method, UnaryCall } from "../types.js";
-import { SendBudget } from "./send-budget.js";
+import { FrameType, Setting } from "../http2/frame.ts";
+import { ErrorCode } from "../http2/http2-error.ts";
+import { defaultLimits } from "../limits.ts";
+import { FakeClock, type Harness, startHarness } from "../testing/harness.ts";
+import { RawClient, unaryRequest, windowUpdate } from "../testing/raw-client.ts";
+import type { Method, UnaryCall } from "../types.ts";
+import { SendBudget } from "./send-budget.ts";
 
 let harness: Harness;
 let client: RawClient;

@@ -1,8 +1,8 @@
 import { startLivenessTimer, type Timer } from "@kvorum/base";
-import { crowding, portions, QUEUE_CEILING_FACTOR } from "../limits.js";
-import type { ServerContext } from "../server-context.js";
-import type { SendBufferState } from "../types.js";
-import { isSharedBudgetSpent, LargeParts, type PartMaker } from "./large-parts.js";
+import { crowding, portions, QUEUE_CEILING_FACTOR } from "../limits.ts";
+import type { ServerContext } from "../server-context.ts";
+import type { SendBufferState } from "../types.ts";
+import { isSharedBudgetSpent, LargeParts, type PartMaker } from "./large-parts.ts";
 
 interface SendBudgetHost {
   readonly sender: { readonly queuedBytes: number };

@@ -2,8 +2,8 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
-import type { Output } from "../http2/output.js";
-import { SendQueue } from "./send-queue.js";
+import type { Output } from "../http2/output.ts";
+import { SendQueue } from "./send-queue.ts";
 
 const READ_BYTES = 65_536;
 

@@ -1,6 +1,6 @@
-import type { Output } from "../http2/output.js";
-import { backedUp } from "../limits.js";
-import type { MessagePart } from "../types.js";
+import type { Output } from "../http2/output.ts";
+import { backedUp } from "../limits.ts";
+import type { MessagePart } from "../types.ts";
 
 /**
  * The list is compacted once this many pieces are sent, and at least half of all: otherwise moving

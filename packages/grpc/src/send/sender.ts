@@ -1,4 +1,4 @@
-import { ResponseHeaders, statusFields } from "../headers/response-headers.js";
+import { ResponseHeaders, statusFields } from "../headers/response-headers.ts";
 import {
   Flag,
   FRAME_BYTES_MIN,
@@ -6,17 +6,17 @@ import {
   FrameType,
   INITIAL_WINDOW_BYTES,
   WINDOW_BYTES_MAX,
-} from "../http2/frame.js";
-import { writeFrameHeader } from "../http2/frame-writer.js";
-import type { Field } from "../http2/hpack/encoder.js";
-import { ErrorCode, Http2Error } from "../http2/http2-error.js";
-import { Output } from "../http2/output.js";
-import type { TransportLimits } from "../limits.js";
-import type { ServerContext, TransportCounters } from "../server-context.js";
-import { MESSAGE_PREFIX_BYTES } from "../stream/message-reader.js";
-import type { Stream, StreamSender } from "../stream/stream.js";
-import { type FrameSpace, type MessagePart, type SplicedMessage, Status } from "../types.js";
-import { SendQueue } from "./send-queue.js";
+} from "../http2/frame.ts";
+import { writeFrameHeader } from "../http2/frame-writer.ts";
+import type { Field } from "../http2/hpack/encoder.ts";
+import { ErrorCode, Http2Error } from "../http2/http2-error.ts";
+import { Output } from "../http2/output.ts";
+import type { TransportLimits } from "../limits.ts";
+import type { ServerContext, TransportCounters } from "../server-context.ts";
+import { MESSAGE_PREFIX_BYTES } from "../stream/message-reader.ts";
+import type { Stream, StreamSender } from "../stream/stream.ts";
+import { type FrameSpace, type MessagePart, type SplicedMessage, Status } from "../types.ts";
+import { SendQueue } from "./send-queue.ts";
 
 /** A frame starts a new chunk when the current one has less free space than this. */
 const FREE_BYTES_MIN = 4 * 1024;

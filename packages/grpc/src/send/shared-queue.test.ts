@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Setting } from "../http2/frame.js";
-import { defaultLimits } from "../limits.js";
-import { type Harness, startHarness } from "../testing/harness.js";
-import { RawClient, unaryRequest, windowUpdate } from "../testing/raw-client.js";
-import type { Method, UnaryCall } from "../types.js";
+import { Setting } from "../http2/frame.ts";
+import { defaultLimits } from "../limits.ts";
+import { type Harness, startHarness } from "../testing/harness.ts";
+import { RawClient, unaryRequest, windowUpdate } from "../testing/raw-client.ts";
+import type { Method, UnaryCall } from "../types.ts";
 
 const MIB = 1024 ** 2;
 let harness: Harness;

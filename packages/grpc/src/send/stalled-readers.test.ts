@@ -1,7 +1,7 @@
 import type { Clock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { stalls } from "../limits.js";
-import { StalledReaders } from "./stalled-readers.js";
+import { stalls } from "../limits.ts";
+import { StalledReaders } from "./stalled-readers.ts";
 
 test("above the limit, only the responses that are not read are broken off", () => {
   const response = (unreadBytes: number) => ({ unreadBytes, progress: 0, breakOff: vi.fn() });

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { stalls } from "../limits.js";
+import { stalls } from "../limits.ts";
 
 /** A response that holds memory until its client reads it. */
 export interface UnreadResponse {

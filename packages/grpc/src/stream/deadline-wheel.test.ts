@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { FakeClock, testSeed } from "../testing/harness.js";
-import { type DeadlineEntry, DeadlineWheel } from "./deadline-wheel.js";
+import { FakeClock, testSeed } from "../testing/harness.ts";
+import { type DeadlineEntry, DeadlineWheel } from "./deadline-wheel.ts";
 
 function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
   return { deadlineMs, expire, wheelNext: undefined, wheelPrevious: undefined, wheelSlot: -1 };

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { grpcMessage } from "../testing/raw-client.js";
-import { MessageReader } from "./message-reader.js";
+import { grpcMessage } from "../testing/raw-client.ts";
+import { MessageReader } from "./message-reader.ts";
 
 /** @returns the bytes of all buffers before the last, and the most held for a byte that had come */
 function read(length: number, pieceBytes: number, mayReserve: boolean) {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { Flag, FrameType } from "../http2/frame.js";
-import { encodeFields } from "../http2/hpack/encoder.js";
-import { startHarness } from "../testing/harness.js";
+import { Flag, FrameType } from "../http2/frame.ts";
+import { encodeFields } from "../http2/hpack/encoder.ts";
+import { startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -9,8 +9,8 @@ import {
   headersFrame,
   RawClient,
   requestFields,
-} from "../testing/raw-client.js";
-import type { Method, UnaryCall } from "../types.js";
+} from "../testing/raw-client.ts";
+import type { Method, UnaryCall } from "../types.ts";
 
 it("a call that waits holds none of the bytes that its request was read with", async () => {
   let waiting: UnaryCall | undefined;

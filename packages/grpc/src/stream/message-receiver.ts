@@ -1,15 +1,15 @@
 import { gunzipSync } from "node:zlib";
 import { Fifo, type GatheredBytes, messageOf } from "@kvorum/base";
-import type { ConnectionWindow } from "../flow-control/connection-window.js";
-import type { StreamWindows } from "../flow-control/stream-windows.js";
-import { createExchange, type Http2Handler } from "../http2-exchange.js";
-import { PREALLOCATE_FRACTION, requests } from "../limits.js";
-import type { Sender } from "../send/sender.js";
-import type { ServerContext } from "../server-context.js";
-import { Status } from "../types.js";
-import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.js";
-import { REQUEST_BUDGET_TEXT } from "./request-budget.js";
-import type { Stream } from "./stream.js";
+import type { ConnectionWindow } from "../flow-control/connection-window.ts";
+import type { StreamWindows } from "../flow-control/stream-windows.ts";
+import { createExchange, type Http2Handler } from "../http2-exchange.ts";
+import { PREALLOCATE_FRACTION, requests } from "../limits.ts";
+import type { Sender } from "../send/sender.ts";
+import type { ServerContext } from "../server-context.ts";
+import { Status } from "../types.ts";
+import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.ts";
+import { REQUEST_BUDGET_TEXT } from "./request-budget.ts";
+import type { Stream } from "./stream.ts";
 
 const WAITING_MESSAGE_BYTES = requests.heapWeight * requests.messageBytes;
 

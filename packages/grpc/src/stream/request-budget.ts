@@ -1,4 +1,4 @@
-import { requests } from "../limits.js";
+import { requests } from "../limits.ts";
 
 /** What a client is told when its request doesn't fit. */
 export const REQUEST_BUDGET_TEXT =

@@ -1,15 +1,15 @@
 import { GatheredBytes } from "@kvorum/base";
-import type { FloodGuard } from "../connection/flood-guard.js";
-import { HeaderAssembly } from "../headers/header-assembly.js";
-import { HeaderBlockCache } from "../headers/header-block-cache.js";
-import { buildRequestHead, checkTrailers, type RequestHead } from "../headers/request-head.js";
-import { Flag } from "../http2/frame.js";
-import { type FieldList, HpackDecoder } from "../http2/hpack/decoder.js";
-import { ErrorCode, Http2Error, protocolError } from "../http2/http2-error.js";
-import type { ClosedStreams } from "./closed-streams.js";
-import type { MessageReceiver } from "./message-receiver.js";
-import { Stream, type StreamHost } from "./stream.js";
-import type { StreamTable } from "./stream-table.js";
+import type { FloodGuard } from "../connection/flood-guard.ts";
+import { HeaderAssembly } from "../headers/header-assembly.ts";
+import { HeaderBlockCache } from "../headers/header-block-cache.ts";
+import { buildRequestHead, checkTrailers, type RequestHead } from "../headers/request-head.ts";
+import { Flag } from "../http2/frame.ts";
+import { type FieldList, HpackDecoder } from "../http2/hpack/decoder.ts";
+import { ErrorCode, Http2Error, protocolError } from "../http2/http2-error.ts";
+import type { ClosedStreams } from "./closed-streams.ts";
+import type { MessageReceiver } from "./message-receiver.ts";
+import { Stream, type StreamHost } from "./stream.ts";
+import type { StreamTable } from "./stream-table.ts";
 
 /** What the receiving side asks of its connection. */
 export interface RequestHost extends StreamHost {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { startHarness } from "../testing/harness.js";
-import { headersFrame, RawClient, requestFields, windowUpdate } from "../testing/raw-client.js";
-import type { Method, StreamCall } from "../types.js";
+import { startHarness } from "../testing/harness.ts";
+import { headersFrame, RawClient, requestFields, windowUpdate } from "../testing/raw-client.ts";
+import type { Method, StreamCall } from "../types.ts";
 
 /** A client that has called a method of which at most 500,000 bytes may be queued. */
 async function call(open: (call: StreamCall) => void): Promise<RawClient> {

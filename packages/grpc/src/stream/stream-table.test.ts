@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { StreamTable } from "./stream-table.js";
+import { StreamTable } from "./stream-table.ts";
 
 it("holds what a Map holds, through growing and shrinking", () => {
   const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));

@@ -1,15 +1,15 @@
 import type { Fifo, GatheredBytes } from "@kvorum/base";
-import { ReceiveWindow } from "../flow-control/receive-window.js";
-import type { Upload } from "../flow-control/uploads/upload-budget.js";
-import type { RequestHead } from "../headers/request-head.js";
-import { headFields } from "../headers/response-headers.js";
-import type { Field } from "../http2/hpack/encoder.js";
-import { ErrorCode } from "../http2/http2-error.js";
-import { portions, RESPONSE_BYTES_MAX } from "../limits.js";
-import type { SendBudget } from "../send/send-budget.js";
-import type { SendQueue } from "../send/send-queue.js";
-import type { UnreadResponse } from "../send/stalled-readers.js";
-import type { ServerContext } from "../server-context.js";
+import { ReceiveWindow } from "../flow-control/receive-window.ts";
+import type { Upload } from "../flow-control/uploads/upload-budget.ts";
+import type { RequestHead } from "../headers/request-head.ts";
+import { headFields } from "../headers/response-headers.ts";
+import type { Field } from "../http2/hpack/encoder.ts";
+import { ErrorCode } from "../http2/http2-error.ts";
+import { portions, RESPONSE_BYTES_MAX } from "../limits.ts";
+import type { SendBudget } from "../send/send-budget.ts";
+import type { SendQueue } from "../send/send-queue.ts";
+import type { UnreadResponse } from "../send/stalled-readers.ts";
+import type { ServerContext } from "../server-context.ts";
 import {
   type FrameSpace,
   type MessagePart,
@@ -21,9 +21,9 @@ import {
   type StatusCode,
   type StreamCall,
   type UnaryCall,
-} from "../types.js";
-import type { DeadlineEntry } from "./deadline-wheel.js";
-import { MESSAGE_PREFIX_BYTES, type MessageReader } from "./message-reader.js";
+} from "../types.ts";
+import type { DeadlineEntry } from "./deadline-wheel.ts";
+import { MESSAGE_PREFIX_BYTES, type MessageReader } from "./message-reader.ts";
 
 const OVER_BUDGET_TEXT =
   "too many responses are queued on this connection; any writes were committed. Send fewer requests at once";

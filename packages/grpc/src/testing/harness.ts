@@ -1,9 +1,9 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { GrpcServer, type GrpcServerOptions } from "../grpc-server.js";
-import type { Http2Handler } from "../http2-exchange.js";
-import { type Method, Status, type StreamCall } from "../types.js";
+import { GrpcServer, type GrpcServerOptions } from "../grpc-server.ts";
+import type { Http2Handler } from "../http2-exchange.ts";
+import { type Method, Status, type StreamCall } from "../types.ts";
 
 /** A listening GrpcServer for tests. */
 export interface Harness {

@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
-import { CLIENT_PREFACE, Flag, FRAME_HEADER_BYTES, FrameType } from "../http2/frame.js";
-import { HpackDecoder } from "../http2/hpack/decoder.js";
-import { encodeFields, type Field } from "../http2/hpack/encoder.js";
+import { CLIENT_PREFACE, Flag, FRAME_HEADER_BYTES, FrameType } from "../http2/frame.ts";
+import { HpackDecoder } from "../http2/hpack/decoder.ts";
+import { encodeFields, type Field } from "../http2/hpack/encoder.ts";
 
 export interface ReceivedFrame {
   readonly type: number;

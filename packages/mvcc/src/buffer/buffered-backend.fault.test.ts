@@ -1,7 +1,7 @@
 import { createMemoryEngine } from "@kvorum/backends";
 import { SimulatedClock, utf8 } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { BufferedBackend } from "./buffered-backend.js";
+import { BufferedBackend } from "./buffered-backend.ts";
 
 test("a store that fails amid an entry commits no half of it when its timer runs", async () => {
   const backend = await createMemoryEngine().open({ directory: "/test" });

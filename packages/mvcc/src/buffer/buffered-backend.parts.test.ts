@@ -2,9 +2,9 @@ import type { FastBackend } from "@kvorum/backends";
 import { createMemoryEngine } from "@kvorum/backends";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { revisionKeySub } from "../record/revision-key.js";
-import { BufferedBackend } from "./buffered-backend.js";
+import { limits } from "../limits.ts";
+import { revisionKeySub } from "../record/revision-key.ts";
+import { BufferedBackend } from "./buffered-backend.ts";
 
 test("a long commit goes in parts to an engine that takes these, a short one as a list", async () => {
   const calls: string[] = [];

@@ -1,11 +1,11 @@
 import { type Clock, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, describe, expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import { ManualBackend, turns } from "../testing/manual-backend.js";
-import { BufferedBackend } from "./buffered-backend.js";
-import type { BufferedBackendOptions } from "./buffered-backend-options.js";
+import { limits } from "../limits.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import { ManualBackend, turns } from "../testing/manual-backend.ts";
+import { BufferedBackend } from "./buffered-backend.ts";
+import type { BufferedBackendOptions } from "./buffered-backend-options.ts";
 
 let manual: ManualBackend;
 let timers: { delayMs: number; callback: () => void }[];

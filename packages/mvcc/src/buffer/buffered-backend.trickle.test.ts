@@ -1,8 +1,8 @@
 import { SimulatedClock, utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { ManualBackend } from "../testing/manual-backend.js";
-import { BufferedBackend } from "./buffered-backend.js";
+import { limits } from "../limits.ts";
+import { ManualBackend } from "../testing/manual-backend.ts";
+import { BufferedBackend } from "./buffered-backend.ts";
 
 const small = Array.from({ length: 9 }, () => "1");
 const large = "x".repeat(limits.commitTrickleBytes);

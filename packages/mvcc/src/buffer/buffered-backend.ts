@@ -1,28 +1,28 @@
 import type { BackendStat, Bucket, FastBackend, View } from "@kvorum/backends";
 import { CONSISTENT_INDEX_KEY, isConsistentIndex, StoreDigest } from "@kvorum/backends/digest";
 import type { Clock, Timer } from "@kvorum/base";
-import { MvccError } from "../error.js";
-import { failedRead } from "../failed-read.js";
-import { limits } from "../limits.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import { type RecordLocation, SlabPool } from "../record/record-arena.js";
-import { RecordSizes } from "../record/record-sizes.js";
+import { MvccError } from "../error.ts";
+import { failedRead } from "../failed-read.ts";
+import { limits } from "../limits.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import { type RecordLocation, SlabPool } from "../record/record-arena.ts";
+import { RecordSizes } from "../record/record-sizes.ts";
 import {
   encodeRevisionKey,
   isTombstoneKey,
   revisionKeyMain,
   revisionKeySub,
   storedBytes,
-} from "../record/revision-key.js";
-import type { Revision } from "../types.js";
-import type { BufferedBackendOptions } from "./buffered-backend-options.js";
-import { CommitBounds } from "./commit-bounds.js";
-import { CommitFeeder } from "./commit-feeder.js";
-import { CommitScaler } from "./commit-scaler.js";
-import type { Borrower, RecordStore } from "./record-store.js";
-import { timedView } from "./timed-view.js";
-import { WriteGeneration } from "./write-generation.js";
-import { WriteThrottle } from "./write-throttle.js";
+} from "../record/revision-key.ts";
+import type { Revision } from "../types.ts";
+import type { BufferedBackendOptions } from "./buffered-backend-options.ts";
+import { CommitBounds } from "./commit-bounds.ts";
+import { CommitFeeder } from "./commit-feeder.ts";
+import { CommitScaler } from "./commit-scaler.ts";
+import type { Borrower, RecordStore } from "./record-store.ts";
+import { timedView } from "./timed-view.ts";
+import { WriteGeneration } from "./write-generation.ts";
+import { WriteThrottle } from "./write-throttle.ts";
 
 interface FlushWaiter {
   readonly resolve: () => void;

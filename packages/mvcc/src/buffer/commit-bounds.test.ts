@@ -1,9 +1,9 @@
 import type { Capabilities } from "@kvorum/backends";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { SlabPool } from "../record/record-arena.js";
-import { CommitBounds } from "./commit-bounds.js";
-import { WriteGeneration } from "./write-generation.js";
+import { limits } from "../limits.ts";
+import { SlabPool } from "../record/record-arena.ts";
+import { CommitBounds } from "./commit-bounds.ts";
+import { WriteGeneration } from "./write-generation.ts";
 
 const MIB = 2 ** 20;
 

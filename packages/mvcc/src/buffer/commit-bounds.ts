@@ -1,7 +1,7 @@
 import type { Capabilities } from "@kvorum/backends";
-import { limits } from "../limits.js";
-import type { CommitScaler } from "./commit-scaler.js";
-import type { WriteGeneration } from "./write-generation.js";
+import { limits } from "../limits.ts";
+import type { CommitScaler } from "./commit-scaler.ts";
+import type { WriteGeneration } from "./write-generation.ts";
 
 /** Bounds the size of an engine commit, and the deletions that may queue ahead of writes. */
 export class CommitBounds {

@@ -1,8 +1,8 @@
 import type { CommitInParts, FastBackend } from "@kvorum/backends";
 import type { Clock } from "@kvorum/base";
-import { limits } from "../limits.js";
-import { CommitOps } from "./commit-ops.js";
-import type { WriteGeneration } from "./write-generation.js";
+import { limits } from "../limits.ts";
+import { CommitOps } from "./commit-ops.ts";
+import type { WriteGeneration } from "./write-generation.ts";
 
 /** Receives the engine's commit and the start time of the last slice. */
 export type OnFed = (committed: Promise<void>, startMs: number) => void;

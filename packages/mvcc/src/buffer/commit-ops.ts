@@ -1,5 +1,5 @@
 import type { Bucket, Op } from "@kvorum/backends";
-import { encodeRevisionKey, writeRevisionKey } from "../record/revision-key.js";
+import { encodeRevisionKey, writeRevisionKey } from "../record/revision-key.ts";
 
 /** A put or deletion of a record. The object is reused across commits. */
 interface RecordOp {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { CommitScaler } from "./commit-scaler.js";
+import { limits } from "../limits.ts";
+import { CommitScaler } from "./commit-scaler.ts";
 
 function openDisk() {
   let nowMs = 0;

@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import { limits } from "../limits.js";
+import { limits } from "../limits.ts";
 
 /**
  * Adapts the size of engine commits so that they don't delay WAL syncs.

@@ -1,11 +1,11 @@
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test, vi } from "vitest";
-import { CompactionPace } from "../compaction/compaction-pace.js";
-import { limits } from "../limits.js";
-import { ManualBackend, turns } from "../testing/manual-backend.js";
-import { openStore } from "../testing/open-store.js";
-import { putOf } from "../testing/requests.js";
-import { BufferedBackend } from "./buffered-backend.js";
+import { CompactionPace } from "../compaction/compaction-pace.ts";
+import { limits } from "../limits.ts";
+import { ManualBackend, turns } from "../testing/manual-backend.ts";
+import { openStore } from "../testing/open-store.ts";
+import { putOf } from "../testing/requests.ts";
+import { BufferedBackend } from "./buffered-backend.ts";
 
 const STEPS = 12;
 const DEAD = STEPS * limits.compactionStepRecords;

@@ -1,10 +1,10 @@
 import type { View } from "@kvorum/backends";
 import type { StoreDigest } from "@kvorum/backends/digest";
-import type { RecordLocation } from "../record/record-arena.js";
-import type { RecordSizes } from "../record/record-sizes.js";
-import type { Revision } from "../types.js";
-import type { BufferedStore } from "./buffered-store.js";
-import type { WriteGeneration } from "./write-generation.js";
+import type { RecordLocation } from "../record/record-arena.ts";
+import type { RecordSizes } from "../record/record-sizes.ts";
+import type { Revision } from "../types.ts";
+import type { BufferedStore } from "./buffered-store.ts";
+import type { WriteGeneration } from "./write-generation.ts";
 
 /**
  * The buffered engine with its fast path for the records of bucket "key". Implemented by

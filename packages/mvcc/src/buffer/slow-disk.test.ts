@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { RecordReader } from "../cache/record-reader.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { plain, putOf, rangeOf } from "../testing/requests.js";
+import { RecordReader } from "../cache/record-reader.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `k${1_000 + i}`);
 const ALL = rangeOf({ key: "k", rangeEnd: "l" });

@@ -1,16 +1,16 @@
 import type { Bucket } from "@kvorum/backends";
 import { bytesToLatin1, violated } from "@kvorum/base";
-import { limits } from "../limits.js";
-import { lastAtOrBelow } from "../record/last-at-or-below.js";
-import { RecordArena, type RecordLocation, type SlabPool } from "../record/record-arena.js";
-import type { StoredRecord } from "../record/record-head.js";
+import { limits } from "../limits.ts";
+import { lastAtOrBelow } from "../record/last-at-or-below.ts";
+import { RecordArena, type RecordLocation, type SlabPool } from "../record/record-arena.ts";
+import type { StoredRecord } from "../record/record-head.ts";
 import {
   isTombstoneKey,
   revisionKeyMain,
   revisionKeySub,
   storedBytes,
-} from "../record/revision-key.js";
-import type { CommitOps } from "./commit-ops.js";
+} from "../record/revision-key.ts";
+import type { CommitOps } from "./commit-ops.ts";
 
 /** A change of a bucket other than "key". */
 interface BufferedChange {

@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { WriteThrottle } from "./write-throttle.js";
+import { WriteThrottle } from "./write-throttle.ts";
 
 const MIB = 2 ** 20;
 const FULL = 64 * MIB;

@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import { limits } from "../limits.js";
+import { limits } from "../limits.ts";
 
 /**
  * Throttles writes as the write buffer fills, because a full buffer stalls them for a whole commit.

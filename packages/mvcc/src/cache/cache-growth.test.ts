@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { cacheGrowth } from "../limits.js";
-import { encodeKeyValue } from "../record/key-value.js";
-import { LatestRecords } from "./latest-records.js";
-import { ValueCache } from "./value-cache.js";
+import { cacheGrowth } from "../limits.ts";
+import { encodeKeyValue } from "../record/key-value.ts";
+import { LatestRecords } from "./latest-records.ts";
+import { ValueCache } from "./value-cache.ts";
 
 const LIMIT_BYTES = 16 * 1024 ** 2;
 const VALUE = Buffer.alloc(2_000);

@@ -1,5 +1,5 @@
-import { cacheGrowth } from "../limits.js";
-import { SampledCache } from "./repeated-reads.js";
+import { cacheGrowth } from "../limits.ts";
+import { SampledCache } from "./repeated-reads.ts";
 
 /**
  * How much of its limit a cache may use. It starts small, and grows when it misses records that it

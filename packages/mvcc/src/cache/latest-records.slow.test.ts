@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { cacheGrowth } from "../limits.js";
-import { encodeKeyValue } from "../record/key-value.js";
-import { RecordArena, type RecordLocation, SlabPool } from "../record/record-arena.js";
-import { LatestRecords } from "./latest-records.js";
+import { cacheGrowth } from "../limits.ts";
+import { encodeKeyValue } from "../record/key-value.ts";
+import { RecordArena, type RecordLocation, SlabPool } from "../record/record-arena.ts";
+import { LatestRecords } from "./latest-records.ts";
 
 const RUNS = 8;
 const STEPS = 20_000;

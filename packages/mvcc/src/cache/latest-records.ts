@@ -1,10 +1,10 @@
 import { randomBytes } from "node:crypto";
 import { varintSize } from "@kvorum/base";
-import type { LiveEntry } from "../key-index/tree-index.js";
-import type { RecordLocation } from "../record/record-arena.js";
-import { MAPPED_BYTES } from "../record/slab.js";
-import { CacheGrowth } from "./cache-growth.js";
-import { RepeatedReads } from "./repeated-reads.js";
+import type { LiveEntry } from "../key-index/tree-index.ts";
+import type { RecordLocation } from "../record/record-arena.ts";
+import { MAPPED_BYTES } from "../record/slab.ts";
+import { CacheGrowth } from "./cache-growth.ts";
+import { RepeatedReads } from "./repeated-reads.ts";
 
 /**
  * A cache of the newest records of recently changed or read keys, looked up by the key's bytes. A

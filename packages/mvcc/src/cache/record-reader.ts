@@ -1,11 +1,11 @@
 import type { RawKeyValue } from "@kvorum/api";
-import type { Borrower, RecordStore } from "../buffer/record-store.js";
-import { MvccError } from "../error.js";
-import { failedRead } from "../failed-read.js";
-import { limits } from "../limits.js";
-import type { Revision } from "../types.js";
-import { LatestRecords } from "./latest-records.js";
-import { ValueCache } from "./value-cache.js";
+import type { Borrower, RecordStore } from "../buffer/record-store.ts";
+import { MvccError } from "../error.ts";
+import { failedRead } from "../failed-read.ts";
+import { limits } from "../limits.ts";
+import type { Revision } from "../types.ts";
+import { LatestRecords } from "./latest-records.ts";
+import { ValueCache } from "./value-cache.ts";
 
 /** Where the records that reads asked for came from. */
 export interface CacheCounters {

@@ -1,4 +1,4 @@
-import { repeatedReads } from "../limits.js";
+import { repeatedReads } from "../limits.ts";
 
 /**
  * The cache's admission policy, based on ids alone. A record is worth caching if it missed

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { ValueCache } from "./value-cache.js";
+import { limits } from "../limits.ts";
+import { ValueCache } from "./value-cache.ts";
 
 /** Records that the cache holds. */
 const ROOM = 10_000;

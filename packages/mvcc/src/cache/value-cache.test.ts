@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { WriteGeneration } from "../buffer/write-generation.js";
-import { limits } from "../limits.js";
-import { SlabPool } from "../record/record-arena.js";
-import { ValueCache } from "./value-cache.js";
+import { WriteGeneration } from "../buffer/write-generation.ts";
+import { limits } from "../limits.ts";
+import { SlabPool } from "../record/record-arena.ts";
+import { ValueCache } from "./value-cache.ts";
 
 const record = (text: string): Buffer => Buffer.from(text);
 const slabs = new SlabPool();

@@ -1,8 +1,8 @@
-import type { WriteGeneration } from "../buffer/write-generation.js";
-import { cacheGrowth, limits } from "../limits.js";
-import { Slab } from "../record/slab.js";
-import { CacheGrowth } from "./cache-growth.js";
-import { RepeatedReads } from "./repeated-reads.js";
+import type { WriteGeneration } from "../buffer/write-generation.ts";
+import { cacheGrowth, limits } from "../limits.ts";
+import { Slab } from "../record/slab.ts";
+import { CacheGrowth } from "./cache-growth.ts";
+import { RepeatedReads } from "./repeated-reads.ts";
 
 export interface ValueCacheOptions {
   readonly recentBytes: number;

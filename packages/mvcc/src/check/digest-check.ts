@@ -10,9 +10,9 @@ import {
   verifiedScan,
 } from "@kvorum/backends/digest";
 import { equalBytes, utf8 } from "@kvorum/base";
-import { withScan } from "../buffer/timed-view.js";
-import { lossError } from "../error.js";
-import { requireBytes } from "../record/stored-value.js";
+import { withScan } from "../buffer/timed-view.ts";
+import { lossError } from "../error.ts";
+import { requireBytes } from "../record/stored-value.ts";
 
 export interface CheckOptions {
   /** Default: all. */

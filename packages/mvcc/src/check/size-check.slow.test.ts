@@ -6,9 +6,9 @@ import { snapshotStream } from "@kvorum/backends/boltfile";
 import { recordStream } from "@kvorum/backends/recordstream";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { BufferedBackend } from "../buffer/buffered-backend.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import { checkedView } from "./size-check.js";
+import { BufferedBackend } from "../buffer/buffered-backend.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import { checkedView } from "./size-check.ts";
 
 /** Three records each, so that batches and blocks of sizes end amid a revision. */
 const REVISIONS = 3_000;

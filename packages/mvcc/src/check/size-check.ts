@@ -2,12 +2,12 @@
 // sizes that the store keeps in memory. Those matched the digest at the start, and have changed with
 // it since. So this check works on any part of bucket "key", while the store is written to.
 import type { ExpectedRecords, FastBatch, FastView, ScanRange } from "@kvorum/backends";
-import { lossError } from "../error.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import type { RecordSizes } from "../record/record-sizes.js";
-import { encodeRevisionKey, revisionKeyMain, revisionKeySub } from "../record/revision-key.js";
-import type { Revision } from "../types.js";
-import { verifiedView } from "./digest-check.js";
+import { lossError } from "../error.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import type { RecordSizes } from "../record/record-sizes.ts";
+import { encodeRevisionKey, revisionKeyMain, revisionKeySub } from "../record/revision-key.ts";
+import type { Revision } from "../types.ts";
+import { verifiedView } from "./digest-check.ts";
 
 export interface CheckedViewOptions {
   /** The view has at least the revisions below this one. Default: all so far. */

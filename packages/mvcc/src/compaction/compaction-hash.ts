@@ -1,9 +1,9 @@
-import { limits } from "../limits.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import { nextBatches } from "../record/next-batches.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import type { StoreState } from "../store-state.js";
-import { findKept, RevisionHasher } from "./revision-hasher.js";
+import { limits } from "../limits.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import { nextBatches } from "../record/next-batches.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import type { StoreState } from "../store-state.ts";
+import { findKept, RevisionHasher } from "./revision-hasher.ts";
 
 export interface CompactionHashOptions {
   readonly revision: number;

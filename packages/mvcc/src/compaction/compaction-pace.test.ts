@@ -1,8 +1,8 @@
 import type { Clock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import { CompactionPace } from "./compaction-pace.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import { CompactionPace } from "./compaction-pace.ts";
 
 const STEP_MS = 0.125;
 const STEPS = 4_000;

@@ -1,6 +1,6 @@
 import { Pacer, turn } from "@kvorum/base";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
 
 interface Asked {
   readonly revision: number;

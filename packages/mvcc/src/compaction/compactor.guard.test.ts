@@ -2,12 +2,12 @@ import type { RawRangeResponse } from "@kvorum/api";
 import { asBuffer, type Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import { decodeMetaRevision } from "../record/revision-key.js";
-import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../recovery/restore.js";
-import type { StoreOptions } from "../store-options.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
+import { limits } from "../limits.ts";
+import { decodeMetaRevision } from "../record/revision-key.ts";
+import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../recovery/restore.ts";
+import type { StoreOptions } from "../store-options.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 let opened: OpenedStore;
 beforeEach(async () => {

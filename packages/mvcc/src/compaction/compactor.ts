@@ -1,14 +1,14 @@
 import type { MainRevision } from "@kvorum/base";
-import { MvccError } from "../error.js";
-import { limits } from "../limits.js";
-import { decodeMetaRevision, encodeRevisionKey } from "../record/revision-key.js";
-import type { Checkpointer } from "../recovery/checkpoint/checkpointer.js";
-import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../recovery/restore.js";
-import type { StoreState } from "../store-state.js";
-import { hashCompaction } from "./compaction-hash.js";
-import { CompactionPace } from "./compaction-pace.js";
-import type { RevisionHash } from "./hasher.js";
-import { RevisionSet } from "./revision-set.js";
+import { MvccError } from "../error.ts";
+import { limits } from "../limits.ts";
+import { decodeMetaRevision, encodeRevisionKey } from "../record/revision-key.ts";
+import type { Checkpointer } from "../recovery/checkpoint/checkpointer.ts";
+import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../recovery/restore.ts";
+import type { StoreState } from "../store-state.ts";
+import { hashCompaction } from "./compaction-hash.ts";
+import { CompactionPace } from "./compaction-pace.ts";
+import type { RevisionHash } from "./hasher.ts";
+import { RevisionSet } from "./revision-set.ts";
 
 export interface Compaction {
   /** Rejects if the store closes first, or the engine fails. */

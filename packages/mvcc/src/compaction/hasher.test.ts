@@ -1,12 +1,12 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { crc32c } from "@kvorum/base/checksum";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Pins } from "../pins.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, putOf } from "../testing/requests.js";
-import { CrcGatherer } from "./revision-hasher.js";
+import { Pins } from "../pins.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, putOf } from "../testing/requests.ts";
+import { CrcGatherer } from "./revision-hasher.ts";
 
 let opened: OpenedStore;
 beforeEach(async () => {

@@ -1,11 +1,11 @@
 import { apiError } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { type MainRevision, turn, utf8 } from "@kvorum/base";
-import { verifiedView } from "../check/digest-check.js";
-import { limits } from "../limits.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import type { StoreState } from "../store-state.js";
-import { CrcGatherer, findKept, RevisionHasher } from "./revision-hasher.js";
+import { verifiedView } from "../check/digest-check.ts";
+import { limits } from "../limits.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import type { StoreState } from "../store-state.ts";
+import { CrcGatherer, findKept, RevisionHasher } from "./revision-hasher.ts";
 
 /** A hash of the revisions up to `revision`; `compactRevision` is -1 when never compacted. */
 export interface RevisionHash {

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { openStore, UNTIMED } from "../testing/open-store.js";
-import { deleteOf, putOf } from "../testing/requests.js";
+import { openStore, UNTIMED } from "../testing/open-store.ts";
+import { deleteOf, putOf } from "../testing/requests.ts";
 
 test("a compaction frees what the measurement has said, and hardly more than was asked", async () => {
   const { store, buffered, close } = await openStore(UNTIMED);

@@ -1,7 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
-import { visitKeySizes } from "../read/key-sizes.js";
-import type { RangeReader } from "../read/time-slices.js";
-import type { StoreState } from "../store-state.js";
+import { visitKeySizes } from "../read/key-sizes.ts";
+import type { RangeReader } from "../read/time-slices.ts";
+import type { StoreState } from "../store-state.ts";
 
 /** What compactions can free, in bytes of records before compression. */
 export interface HistorySizes {

@@ -1,9 +1,9 @@
 import { asBuffer, utf8 } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import type { TreeIndex } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import type { BatchCursor } from "../record/batch-cursor.js";
-import { RevisionSet } from "./revision-set.js";
+import type { TreeIndex } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import type { BatchCursor } from "../record/batch-cursor.ts";
+import { RevisionSet } from "./revision-set.ts";
 
 export interface HashedRevisions {
   /** Records at or below it count only if they are kept; -1 for none. */

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { RevisionSet } from "./revision-set.js";
+import { RevisionSet } from "./revision-set.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 console.log(`revision set: KVORUM_SEED=${seed}`);

@@ -1,5 +1,5 @@
-import type { DeadRevisionSink } from "../key-index/revision-sinks.js";
-import { lastAtOrBelow } from "../record/last-at-or-below.js";
+import type { DeadRevisionSink } from "../key-index/revision-sinks.ts";
+import { lastAtOrBelow } from "../record/last-at-or-below.ts";
 
 /** Multiplier of the packed main revision: above any `2 * sub`, plus 1 for a tombstone. */
 const MAIN_FACTOR = 2 ** 34;

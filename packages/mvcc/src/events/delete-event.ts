@@ -1,7 +1,7 @@
 import type { RawKeyValue } from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
-import { encodeDeleted } from "../record/key-value.js";
-import type { Revision, StoreEvent } from "../types.js";
+import { encodeDeleted } from "../record/key-value.ts";
+import type { Revision, StoreEvent } from "../types.ts";
 
 /** A revision may have millions of these events, so derived values are computed on demand. */
 export class DeleteEvent implements StoreEvent {

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, op, plain, putOf, txnOf } from "../testing/requests.js";
-import type { RevisionEvents } from "../types.js";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, op, plain, putOf, txnOf } from "../testing/requests.ts";
+import type { RevisionEvents } from "../types.ts";
 
 let opened: OpenedStore;
 beforeEach(async () => {

@@ -1,11 +1,11 @@
 import type { MainRevision, Timer } from "@kvorum/base";
-import type { WriteGeneration } from "../buffer/write-generation.js";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import type { PastEvents, RevisionEvents, StoreEvent } from "../types.js";
-import { EventScan } from "./event-scan.js";
-import { appendEvent, kvBytesOf } from "./packed-deletions.js";
-import { storedEvent } from "./stored-event.js";
+import type { WriteGeneration } from "../buffer/write-generation.ts";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import type { PastEvents, RevisionEvents, StoreEvent } from "../types.ts";
+import { EventScan } from "./event-scan.ts";
+import { appendEvent, kvBytesOf } from "./packed-deletions.ts";
+import { storedEvent } from "./stored-event.ts";
 
 /**
  * Reads the past events of all keys for watchers that are behind: from memory where the buffers and

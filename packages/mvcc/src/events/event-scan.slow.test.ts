@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { op, plain, putOf, txnOf } from "../testing/requests.js";
+import { limits } from "../limits.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { op, plain, putOf, txnOf } from "../testing/requests.ts";
 
 /** Sixteen make a read. */
 const VALUE = "v".repeat(limits.eventReadBytesMax / 16);

@@ -1,13 +1,13 @@
 import { type MainRevision, rethrowInvariant } from "@kvorum/base";
-import type { RecordStore } from "../buffer/record-store.js";
-import { checkedView } from "../check/size-check.js";
-import { limits } from "../limits.js";
-import type { BatchCursor } from "../record/batch-cursor.js";
-import { nextBatches } from "../record/next-batches.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import type { PastEvents, Revision } from "../types.js";
-import { appendEvent } from "./packed-deletions.js";
-import { StoredRevision, storedEvent } from "./stored-event.js";
+import type { RecordStore } from "../buffer/record-store.ts";
+import { checkedView } from "../check/size-check.ts";
+import { limits } from "../limits.ts";
+import type { BatchCursor } from "../record/batch-cursor.ts";
+import { nextBatches } from "../record/next-batches.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import type { PastEvents, Revision } from "../types.ts";
+import { appendEvent } from "./packed-deletions.ts";
+import { StoredRevision, storedEvent } from "./stored-event.ts";
 
 /**
  * Reads the past events in the engine part by part. The first part takes no more from the engine

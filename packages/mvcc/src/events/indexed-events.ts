@@ -1,12 +1,12 @@
 import type { MainRevision } from "@kvorum/base";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import type { ChangeSink } from "../key-index/revision-sinks.js";
-import { limits } from "../limits.js";
-import { prefetchRevisions } from "../read/prefetch.js";
-import type { StoreState } from "../store-state.js";
-import type { PastEvents, Revision, StoreEvent } from "../types.js";
-import { DeleteEvent } from "./delete-event.js";
-import { storedEvent } from "./stored-event.js";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import type { ChangeSink } from "../key-index/revision-sinks.ts";
+import { limits } from "../limits.ts";
+import { prefetchRevisions } from "../read/prefetch.ts";
+import type { StoreState } from "../store-state.ts";
+import type { PastEvents, Revision, StoreEvent } from "../types.ts";
+import { DeleteEvent } from "./delete-event.ts";
+import { storedEvent } from "./stored-event.ts";
 
 /**
  * The events of a range from revision `from` on, found through the index. The cost depends on the

@@ -1,7 +1,7 @@
 import { createPrng, utf8Text } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { openStore } from "../testing/open-store.js";
-import { deleteOf, putOf } from "../testing/requests.js";
+import { openStore } from "../testing/open-store.ts";
+import { deleteOf, putOf } from "../testing/requests.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? 84);
 

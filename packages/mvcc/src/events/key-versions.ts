@@ -1,9 +1,9 @@
 import type { MainRevision } from "@kvorum/base";
-import { keyAfter } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import { type RangeReader, readInTimeSlices } from "../read/time-slices.js";
-import { KeyValueReader } from "../record/key-value.js";
-import type { StoreState } from "../store-state.js";
+import { keyAfter } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import { type RangeReader, readInTimeSlices } from "../read/time-slices.ts";
+import { KeyValueReader } from "../record/key-value.ts";
+import type { StoreState } from "../store-state.ts";
 
 export interface KeyVersionsQuery {
   /** A latin1 string. */

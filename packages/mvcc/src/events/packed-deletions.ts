@@ -1,9 +1,9 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { InvariantError } from "@kvorum/base";
-import { limits } from "../limits.js";
-import { sizeOfDeleted } from "../record/key-value.js";
-import type { Revision, StoreEvent } from "../types.js";
-import { DeleteEvent } from "./delete-event.js";
+import { limits } from "../limits.ts";
+import { sizeOfDeleted } from "../record/key-value.ts";
+import type { Revision, StoreEvent } from "../types.ts";
+import { DeleteEvent } from "./delete-event.ts";
 
 /** Before each key: its sub revision and its length, as two little-endian uint32. */
 const HEAD_BYTES = 8;

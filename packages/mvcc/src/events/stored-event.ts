@@ -1,8 +1,8 @@
 import type { RawKeyValue } from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
-import { KeyValueReader } from "../record/key-value.js";
-import type { Revision, RevisionEvents, StoreEvent } from "../types.js";
-import { DeleteEvent } from "./delete-event.js";
+import { KeyValueReader } from "../record/key-value.ts";
+import type { Revision, RevisionEvents, StoreEvent } from "../types.ts";
+import { DeleteEvent } from "./delete-event.ts";
 
 /** The event that a stored record stands for; takes over `record`. */
 export function storedEvent(

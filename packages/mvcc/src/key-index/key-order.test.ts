@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { orderOfTexts } from "./key-order.js";
+import { orderOfTexts } from "./key-order.ts";
 
 function sorted(texts: readonly string[]): string[] {
   return Array.from(orderOfTexts(texts), (i) => texts[i]!);

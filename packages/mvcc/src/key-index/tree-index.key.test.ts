@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { entriesOf } from "../testing/filled-index.js";
-import type { FoundRevision } from "./found-revision.js";
-import { TreeIndex } from "./tree-index.js";
+import { entriesOf } from "../testing/filled-index.ts";
+import type { FoundRevision } from "./found-revision.ts";
+import { TreeIndex } from "./tree-index.ts";
 
 function createdAt(main: number): TreeIndex {
   const index = new TreeIndex();

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { entriesOf } from "../testing/filled-index.js";
-import { ModelKey } from "../testing/model-key.js";
-import { DELETED, emptyRevision, type FoundRevision } from "./found-revision.js";
-import { keyAfter, type LiveEntry, TreeIndex } from "./tree-index.js";
+import { entriesOf } from "../testing/filled-index.ts";
+import { ModelKey } from "../testing/model-key.ts";
+import { DELETED, emptyRevision, type FoundRevision } from "./found-revision.ts";
+import { keyAfter, type LiveEntry, TreeIndex } from "./tree-index.ts";
 
 const shown = ({ main, sub, created }: FoundRevision) => `${main} ${sub} ${created === DELETED}`;
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { RevisionSet } from "../compaction/revision-set.js";
-import { TreeIndex } from "./tree-index.js";
+import { RevisionSet } from "../compaction/revision-set.ts";
+import { TreeIndex } from "./tree-index.ts";
 
 const KEYS = 20_000;
 

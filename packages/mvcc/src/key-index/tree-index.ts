@@ -1,14 +1,14 @@
 import { assert } from "@kvorum/base";
-import type { Tombstone } from "../types.js";
-import { DELETED, emptyRevision, type FoundRevision } from "./found-revision.js";
-import { censusOf, countKeys } from "./packed/count-keys.js";
-import { compactDeletedKeys, tombstonesBetween } from "./packed/deleted-keys.js";
-import type { EntryTable, IndexCompaction } from "./packed/entry-table.js";
-import { IndexFiller, type IndexParts } from "./packed/index-filler.js";
-import type { KeyLeaf } from "./packed/key-leaf.js";
-import type { KeyRange, KeyTree } from "./packed/key-tree.js";
-import type { RevisionCursor } from "./packed/revision-cursor.js";
-import type { ChangeSink } from "./revision-sinks.js";
+import type { Tombstone } from "../types.ts";
+import { DELETED, emptyRevision, type FoundRevision } from "./found-revision.ts";
+import { censusOf, countKeys } from "./packed/count-keys.ts";
+import { compactDeletedKeys, tombstonesBetween } from "./packed/deleted-keys.ts";
+import type { EntryTable, IndexCompaction } from "./packed/entry-table.ts";
+import { IndexFiller, type IndexParts } from "./packed/index-filler.ts";
+import type { KeyLeaf } from "./packed/key-leaf.ts";
+import type { KeyRange, KeyTree } from "./packed/key-tree.ts";
+import type { RevisionCursor } from "./packed/revision-cursor.ts";
+import type { ChangeSink } from "./revision-sinks.ts";
 
 /** What a put replaced. The object is reused: read it before the next call. */
 export interface PutOutcome {

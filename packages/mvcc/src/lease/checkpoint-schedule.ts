@@ -1,7 +1,7 @@
 import type { LeaseId } from "@kvorum/base";
 import { TimeHeap } from "@kvorum/base";
-import type { Lease } from "./lease.js";
-import { leaseLimits } from "./limits.js";
+import type { Lease } from "./lease.ts";
+import { leaseLimits } from "./limits.ts";
 
 /** What the primary proposes about one lease. */
 export interface DueCheckpoint {

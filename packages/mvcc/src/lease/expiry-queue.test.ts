@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { ExpiryQueue } from "./expiry-queue.js";
-import type { Lease } from "./lease.js";
-import { leaseLimits } from "./limits.js";
+import { ExpiryQueue } from "./expiry-queue.ts";
+import type { Lease } from "./lease.ts";
+import { leaseLimits } from "./limits.ts";
 
 function leaseOf(id: number, expiryMs: number): Lease {
   const never = Number.POSITIVE_INFINITY;

@@ -1,7 +1,7 @@
 import type { LeaseId } from "@kvorum/base";
-import type { ByteRun } from "../key-index/packed/byte-run.js";
-import { type KeyLeaf, LEAF_KEYS_MAX } from "../key-index/packed/key-leaf.js";
-import type { TreeIndex } from "../key-index/tree-index.js";
+import type { ByteRun } from "../key-index/packed/byte-run.ts";
+import { type KeyLeaf, LEAF_KEYS_MAX } from "../key-index/packed/key-leaf.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
 
 /**
  * The positions of each lease's keys in an index, which must not change while this is in use. A

@@ -1,5 +1,5 @@
 import type { LeaseId } from "@kvorum/base";
-import type { KeysByLease } from "./keys-by-lease.js";
+import type { KeysByLease } from "./keys-by-lease.ts";
 
 /** What the store asks of the lessor at a restore, and while it applies writes. */
 export interface LeaseAttachments {

@@ -1,9 +1,9 @@
 import { keysOfChunk } from "@kvorum/api";
 import { bytesToLatin1, createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { TreeIndex } from "../key-index/tree-index.js";
-import { KeysByLease } from "./keys-by-lease.js";
-import { LeasedKeys } from "./leased-keys.js";
+import { TreeIndex } from "../key-index/tree-index.ts";
+import { KeysByLease } from "./keys-by-lease.ts";
+import { LeasedKeys } from "./leased-keys.ts";
 
 const LEASES = [1n, 2n, 255n, 256n, -1n, 2n ** 63n - 1n, -(2n ** 63n)];
 const LOST = 3n;

@@ -7,12 +7,12 @@ import {
   varintSize,
   writeVarint,
 } from "@kvorum/base";
-import type { CopiedKeys } from "../key-index/packed/key-leaf.js";
-import { type KeyRange, KeyTree } from "../key-index/packed/key-tree.js";
-import { TreeFiller } from "../key-index/packed/tree-filler.js";
-import { keyAfter } from "../key-index/tree-index.js";
-import type { KeysByLease } from "./keys-by-lease.js";
-import { leaseLimits } from "./limits.js";
+import type { CopiedKeys } from "../key-index/packed/key-leaf.ts";
+import { type KeyRange, KeyTree } from "../key-index/packed/key-tree.ts";
+import { TreeFiller } from "../key-index/packed/tree-filler.ts";
+import { keyAfter } from "../key-index/tree-index.ts";
+import type { KeysByLease } from "./keys-by-lease.ts";
+import { leaseLimits } from "./limits.ts";
 
 /** The lowest and the highest of some keys, one character a byte. */
 export interface KeySpan {

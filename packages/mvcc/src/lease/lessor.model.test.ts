@@ -1,8 +1,8 @@
 import { createPrng, type LeaseId } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { ManualClock } from "../watch/testing/manual-clock.js";
-import { Lessor } from "./lessor.js";
-import { FakeBufferedStore } from "./testing/fake-buffered-store.js";
+import { ManualClock } from "../watch/testing/manual-clock.ts";
+import { Lessor } from "./lessor.ts";
+import { FakeBufferedStore } from "./testing/fake-buffered-store.ts";
 
 const MIN_TTL_SECONDS = 2;
 const RETRY_MS = 3_000;

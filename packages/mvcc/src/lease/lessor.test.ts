@@ -1,10 +1,10 @@
 import { leasepb } from "@kvorum/api";
 import { bigintToBytes, type LeaseId, TimeHeap } from "@kvorum/base";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { ManualClock } from "../watch/testing/manual-clock.js";
-import { Lessor } from "./lessor.js";
-import { leaseLimits } from "./limits.js";
-import { FakeBufferedStore } from "./testing/fake-buffered-store.js";
+import { ManualClock } from "../watch/testing/manual-clock.ts";
+import { Lessor } from "./lessor.ts";
+import { leaseLimits } from "./limits.ts";
+import { FakeBufferedStore } from "./testing/fake-buffered-store.ts";
 
 const MINUTE_MS = 60_000;
 let store: FakeBufferedStore;

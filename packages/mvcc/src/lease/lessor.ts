@@ -1,16 +1,16 @@
 import { apiError, leasepb, limits } from "@kvorum/api";
 import { bigintToBytes, type Clock, type LeaseId } from "@kvorum/base";
-import type { BufferedStore } from "../buffer/buffered-store.js";
-import { SteppedSort } from "../read/stepped-sort.js";
-import { decodeStored } from "../record/stored-value.js";
-import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.js";
-import { ExpiryQueue } from "./expiry-queue.js";
-import type { KeysByLease } from "./keys-by-lease.js";
-import { type Lease, secondsLeft } from "./lease.js";
-import type { LeaseAttachments } from "./lease-attachments.js";
-import { type KeySpan, LeasedKeys } from "./leased-keys.js";
-import { leaseLimits } from "./limits.js";
-import { orderByExpiry } from "./order-by-expiry.js";
+import type { BufferedStore } from "../buffer/buffered-store.ts";
+import { SteppedSort } from "../read/stepped-sort.ts";
+import { decodeStored } from "../record/stored-value.ts";
+import { CheckpointSchedule, type DueCheckpoint } from "./checkpoint-schedule.ts";
+import { ExpiryQueue } from "./expiry-queue.ts";
+import type { KeysByLease } from "./keys-by-lease.ts";
+import { type Lease, secondsLeft } from "./lease.ts";
+import type { LeaseAttachments } from "./lease-attachments.ts";
+import { type KeySpan, LeasedKeys } from "./leased-keys.ts";
+import { leaseLimits } from "./limits.ts";
+import { orderByExpiry } from "./order-by-expiry.ts";
 
 export interface LessorOptions {
   /** Keeps a `leasepb.Lease` for each lease in bucket "lease", under its id in 8 bytes. */

@@ -1,5 +1,5 @@
-import { type Lease, secondsLeft } from "./lease.js";
-import { leaseLimits } from "./limits.js";
+import { type Lease, secondsLeft } from "./lease.ts";
+import { leaseLimits } from "./limits.ts";
 
 const MS_PER_SECOND = 1_000;
 

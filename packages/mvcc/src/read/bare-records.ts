@@ -1,7 +1,7 @@
 import type { RawKeyValue, UnreadList } from "@kvorum/api";
 import { varintSize } from "@kvorum/base";
-import { limits } from "../limits.js";
-import { lastAtOrBelow } from "../record/last-at-or-below.js";
+import { limits } from "../limits.ts";
+import { lastAtOrBelow } from "../record/last-at-or-below.ts";
 
 /** Records back to back. */
 interface Block {

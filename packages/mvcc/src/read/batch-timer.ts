@@ -1,5 +1,5 @@
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
 
 /** Ends a batch of a long response, or a chunk of a RangeStream, when it is time to yield. */
 export class BatchTimer {

@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { revisionKeyMain } from "../record/revision-key.js";
-import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
-import type { GatheredRead } from "./gathered-reads.js";
+import { limits } from "../limits.ts";
+import { revisionKeyMain } from "../record/revision-key.ts";
+import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
+import type { GatheredRead } from "./gathered-reads.ts";
 
 const KEYS = 600;
 const keyOf = (i: number) => `k${String(i).padStart(3, "0")}`;

@@ -1,9 +1,9 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1, Fifo, QueueMeter } from "@kvorum/base";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import type { KeyAt, Revision } from "../types.js";
-import { keysReadBy, uncachedRevisions } from "./prefetch.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import type { KeyAt, Revision } from "../types.ts";
+import { keysReadBy, uncachedRevisions } from "./prefetch.ts";
 
 /** A read that may be deferred. */
 export interface DeferredRead {

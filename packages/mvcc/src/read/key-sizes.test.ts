@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { openStore, UNTIMED } from "../testing/open-store.js";
-import { deleteOf, putOf } from "../testing/requests.js";
-import type { KeySizes } from "./key-sizes.js";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { openStore, UNTIMED } from "../testing/open-store.ts";
+import { deleteOf, putOf } from "../testing/requests.ts";
+import type { KeySizes } from "./key-sizes.ts";
 
 const ALL = [{ start: "", end: undefined }];
 

@@ -1,9 +1,9 @@
 import type { MainRevision } from "@kvorum/base";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import type { RevisionCursor } from "../key-index/packed/revision-cursor.js";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import { type RangeReader, readInTimeSlices, type SteppedRead } from "./time-slices.js";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import type { RevisionCursor } from "../key-index/packed/revision-cursor.ts";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import { type RangeReader, readInTimeSlices, type SteppedRead } from "./time-slices.ts";
 
 /** What one key takes in the engine, before compression. */
 export interface KeySizes {

@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
-import { op, putOf, rangeOf, txnOf } from "../testing/requests.js";
-import { LargeReads } from "./large-reads.js";
+import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.ts";
+import { op, putOf, rangeOf, txnOf } from "../testing/requests.ts";
+import { LargeReads } from "./large-reads.ts";
 
 const KEYS = 20_000;
 const ALL = { key: "k", rangeEnd: "l" };

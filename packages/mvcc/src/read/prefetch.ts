@@ -1,10 +1,10 @@
 import { etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
-import { emptyRevision } from "../key-index/found-revision.js";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import type { KeyAt, Revision } from "../types.js";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import type { KeyAt, Revision } from "../types.ts";
 
 const { VALUE, LEASE } = etcdserverpb.Compare_CompareTarget;
 

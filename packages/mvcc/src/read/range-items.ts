@@ -1,15 +1,15 @@
 import { etcdserverpb, type RawKeyValue } from "@kvorum/api";
-import type { RecordReader } from "../cache/record-reader.js";
-import type { FoundRevision } from "../key-index/found-revision.js";
-import type { KeyLeaf } from "../key-index/packed/key-leaf.js";
-import { NumberList } from "../key-index/packed/number-list.js";
-import { limits } from "../limits.js";
-import { encodeIndexedKey } from "../record/key-value.js";
-import type { Revision } from "../types.js";
-import { BareRecords } from "./bare-records.js";
-import { withoutValue } from "./range-options.js";
-import { SteppedSort } from "./stepped-sort.js";
-import { ValueSort } from "./value-sort.js";
+import type { RecordReader } from "../cache/record-reader.ts";
+import type { FoundRevision } from "../key-index/found-revision.ts";
+import type { KeyLeaf } from "../key-index/packed/key-leaf.ts";
+import { NumberList } from "../key-index/packed/number-list.ts";
+import { limits } from "../limits.ts";
+import { encodeIndexedKey } from "../record/key-value.ts";
+import type { Revision } from "../types.ts";
+import { BareRecords } from "./bare-records.ts";
+import { withoutValue } from "./range-options.ts";
+import { SteppedSort } from "./stepped-sort.ts";
+import { ValueSort } from "./value-sort.ts";
 
 const { RangeRequest_SortOrder: SortOrder, RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 

@@ -1,7 +1,7 @@
 import { etcdserverpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes } from "@kvorum/base";
-import type { FoundRevision } from "../key-index/found-revision.js";
-import { encodeKeyValue, KeyValueReader } from "../record/key-value.js";
+import type { FoundRevision } from "../key-index/found-revision.ts";
+import { encodeKeyValue, KeyValueReader } from "../record/key-value.ts";
 
 /** What the index says of one key of a range. */
 export interface IndexedItem extends Readonly<FoundRevision> {

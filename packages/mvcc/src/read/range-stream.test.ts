@@ -2,9 +2,9 @@ import { etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.js";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
 

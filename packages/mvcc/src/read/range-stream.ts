@@ -6,19 +6,19 @@ import {
   type ResponseConsumer,
   type UnreadList,
 } from "@kvorum/api";
-import { emptyRevision } from "../key-index/found-revision.js";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { keyAfter } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import { encodeIndexedKey } from "../record/key-value.js";
-import { readableRevision, type StoreState, toKeyRange } from "../store-state.js";
-import { BatchTimer } from "./batch-timer.js";
-import { prefetchRange } from "./prefetch.js";
-import { type RangeAt, RangeRead } from "./range.js";
-import { hasRevisionFilters, isInKeyOrder } from "./range-options.js";
-import { RecordList } from "./record-list.js";
-import { endsBatch, portionOf, type ResponseBudget, responseBudget } from "./response-budget.js";
-import { runTimeSlice } from "./time-slices.js";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { keyAfter } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import { encodeIndexedKey } from "../record/key-value.ts";
+import { readableRevision, type StoreState, toKeyRange } from "../store-state.ts";
+import { BatchTimer } from "./batch-timer.ts";
+import { prefetchRange } from "./prefetch.ts";
+import { type RangeAt, RangeRead } from "./range.ts";
+import { hasRevisionFilters, isInKeyOrder } from "./range-options.ts";
+import { RecordList } from "./record-list.ts";
+import { endsBatch, portionOf, type ResponseBudget, responseBudget } from "./response-budget.ts";
+import { runTimeSlice } from "./time-slices.ts";
 
 /** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
 export interface RangeChunk {

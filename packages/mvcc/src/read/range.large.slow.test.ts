@@ -1,11 +1,11 @@
 import { etcdserverpb, type RawRangeResponse } from "@kvorum/api";
 import { varintSize } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { op, putOf, rangeOf, txnOf } from "../testing/requests.js";
-import { withoutValue } from "./range-options.js";
-import { SteppedSort } from "./stepped-sort.js";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { op, putOf, rangeOf, txnOf } from "../testing/requests.ts";
+import { withoutValue } from "./range-options.ts";
+import { SteppedSort } from "./stepped-sort.ts";
 
 const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserverpb;
 

@@ -1,9 +1,9 @@
 import { etcdserverpb, type RawRangeResponse } from "@kvorum/api";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { TreeIndex } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
-import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.js";
+import { TreeIndex } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.ts";
+import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserverpb;
 

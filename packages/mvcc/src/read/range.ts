@@ -1,15 +1,15 @@
 import { etcdserverpb, type RawKeyValue, type RawRangeResponse } from "@kvorum/api";
 import { bytesToLatin1 } from "@kvorum/base";
-import { emptyRevision } from "../key-index/found-revision.js";
-import type { KeyLeaf } from "../key-index/packed/key-leaf.js";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { keyAfter } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import { encodeIndexedKey } from "../record/key-value.js";
-import { type StoreState, toKeyOrRange } from "../store-state.js";
-import { BareRecords } from "./bare-records.js";
-import { prefetchRange, prefetchRevisions } from "./prefetch.js";
-import { RangeItems } from "./range-items.js";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import type { KeyLeaf } from "../key-index/packed/key-leaf.ts";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { keyAfter } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import { encodeIndexedKey } from "../record/key-value.ts";
+import { type StoreState, toKeyOrRange } from "../store-state.ts";
+import { BareRecords } from "./bare-records.ts";
+import { prefetchRange, prefetchRevisions } from "./prefetch.ts";
+import { RangeItems } from "./range-items.ts";
 import {
   hasRevisionFilters,
   type IndexedItem,
@@ -17,17 +17,17 @@ import {
   keyOnly,
   passesFilters,
   withoutValue,
-} from "./range-options.js";
-import { RecordList } from "./record-list.js";
-import type { RemainingKeyCounts } from "./remaining-key-counts.js";
+} from "./range-options.ts";
+import { RecordList } from "./record-list.ts";
+import type { RemainingKeyCounts } from "./remaining-key-counts.ts";
 import {
   chargeBudget,
   fitsResponseBudget,
   type ResponseBudget,
   responseBudget,
-} from "./response-budget.js";
-import { type RangeReader, readAtOnce, readInTimeSlices, type SteppedRead } from "./time-slices.js";
-import { UnreadRecords } from "./unread-records.js";
+} from "./response-budget.ts";
+import { type RangeReader, readAtOnce, readInTimeSlices, type SteppedRead } from "./time-slices.ts";
+import { UnreadRecords } from "./unread-records.ts";
 
 type RangeRequest = etcdserverpb.RangeRequest;
 const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;

@@ -1,7 +1,7 @@
 import { bytesToLatin1 } from "@kvorum/base";
-import { emptyRevision, type FoundRevision } from "../key-index/found-revision.js";
-import { storedBytes } from "../record/revision-key.js";
-import type { StoreState } from "../store-state.js";
+import { emptyRevision, type FoundRevision } from "../key-index/found-revision.ts";
+import { storedBytes } from "../record/revision-key.ts";
+import type { StoreState } from "../store-state.ts";
 
 /** A record as `bytes[start, end)`: stored bytes, which the next use of any store may overwrite. */
 export interface LatestRecord {

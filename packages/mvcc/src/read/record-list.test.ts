@@ -1,8 +1,8 @@
 import type { FastBackend } from "@kvorum/backends";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { LARGE_BYTES } from "../record/slab.js";
-import { openStore, UNTIMED } from "../testing/open-store.js";
-import { plain, putOf, rangeOf } from "../testing/requests.js";
+import { LARGE_BYTES } from "../record/slab.ts";
+import { openStore, UNTIMED } from "../testing/open-store.ts";
+import { plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const ALL = rangeOf({ key: "k", rangeEnd: "l" });
 const KEYS = Array.from({ length: 120 }, (_, i) => `k${1_000 + i}`);

@@ -1,9 +1,9 @@
 import type { RawKeyValue } from "@kvorum/api";
-import { limits } from "../limits.js";
-import { storedBytes } from "../record/revision-key.js";
-import { LARGE_BYTES } from "../record/slab.js";
-import type { StoreState } from "../store-state.js";
-import type { Revision } from "../types.js";
+import { limits } from "../limits.ts";
+import { storedBytes } from "../record/revision-key.ts";
+import { LARGE_BYTES } from "../record/slab.ts";
+import type { StoreState } from "../store-state.ts";
+import type { Revision } from "../types.ts";
 
 /**
  * Collects records in the order of a response. If the engine has `getMany`, those that are not in

@@ -1,6 +1,6 @@
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import type { TreeIndex } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import type { TreeIndex } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
 
 /** How many keys a range had from `start` on. */
 interface Remainder {

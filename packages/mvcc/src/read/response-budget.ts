@@ -1,6 +1,6 @@
 import type { ResponseConsumer } from "@kvorum/api";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
 
 /** The byte budget for records that one response reads up front. Later records stay unread. */
 export interface ResponseBudget {

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { SteppedSort } from "./stepped-sort.js";
+import { SteppedSort } from "./stepped-sort.ts";
 
 test("sorts like the native sort, equal ones in their order, whatever the steps", () => {
   const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);

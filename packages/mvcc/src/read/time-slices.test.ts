@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openStore } from "../testing/open-store.js";
-import { op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
+import { openStore } from "../testing/open-store.ts";
+import { op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 const ALL = { key: "k", rangeEnd: "l" };
 const SHARING = { cancelled: false, sharesTurns: true };

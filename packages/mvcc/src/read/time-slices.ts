@@ -1,8 +1,8 @@
 import type { ResponseConsumer } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import type { GrowingRead } from "./large-reads.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import type { GrowingRead } from "./large-reads.ts";
 
 /** A read that can be interrupted between any two steps. */
 export interface SteppedRead<Response> extends GrowingRead {

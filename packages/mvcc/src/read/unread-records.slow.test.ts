@@ -2,9 +2,9 @@ import { etcdserverpb, type RawKeyValue, type RawResponse } from "@kvorum/api";
 import { type Clock, varintSize } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserverpb;
 

@@ -1,16 +1,16 @@
 import { apiError, type RawKeyValue, type ResponseConsumer } from "@kvorum/api";
 import { assert, varintSize } from "@kvorum/base";
-import type { RevisionSet } from "../compaction/revision-set.js";
-import { emptyRevision } from "../key-index/found-revision.js";
-import { NumberList } from "../key-index/packed/number-list.js";
-import { limits } from "../limits.js";
-import { storedBytes } from "../record/revision-key.js";
-import type { StoreState } from "../store-state.js";
-import type { Revision, UnreadKeyValues } from "../types.js";
-import { BatchTimer } from "./batch-timer.js";
-import { prefetchRevisions } from "./prefetch.js";
-import { RecordList } from "./record-list.js";
-import { endsBatch, portionOf, type ResponseBudget } from "./response-budget.js";
+import type { RevisionSet } from "../compaction/revision-set.ts";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import { NumberList } from "../key-index/packed/number-list.ts";
+import { limits } from "../limits.ts";
+import { storedBytes } from "../record/revision-key.ts";
+import type { StoreState } from "../store-state.ts";
+import type { Revision, UnreadKeyValues } from "../types.ts";
+import { BatchTimer } from "./batch-timer.ts";
+import { prefetchRevisions } from "./prefetch.ts";
+import { RecordList } from "./record-list.ts";
+import { endsBatch, portionOf, type ResponseBudget } from "./response-budget.ts";
 
 /**
  * The later records of a long response, known only by revision and length. They are read as the

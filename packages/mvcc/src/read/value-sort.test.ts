@@ -1,8 +1,8 @@
 import { createPrng, utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { encodeKeyValue } from "../record/key-value.js";
-import { ValueSort } from "./value-sort.js";
+import { limits } from "../limits.ts";
+import { encodeKeyValue } from "../record/key-value.ts";
+import { ValueSort } from "./value-sort.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
 console.log(`KVORUM_SEED=${seed}`);

@@ -1,8 +1,8 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { compareBytes } from "@kvorum/base";
-import { NumberList } from "../key-index/packed/number-list.js";
-import { limits } from "../limits.js";
-import { valueOfRecord } from "./range-options.js";
+import { NumberList } from "../key-index/packed/number-list.ts";
+import { limits } from "../limits.ts";
+import { valueOfRecord } from "./range-options.ts";
 
 export interface ValueSortOptions {
   /** The record of an item, by its number. */

@@ -1,11 +1,11 @@
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { packedBackend } from "../testing/packed-backend.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
-import { BatchCursor } from "./batch-cursor.js";
-import { encodeRevisionKey } from "./revision-key.js";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { packedBackend } from "../testing/packed-backend.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
+import { BatchCursor } from "./batch-cursor.ts";
+import { encodeRevisionKey } from "./revision-key.ts";
 
 const keys = [encodeRevisionKey(2 ** 40, 7), encodeRevisionKey(2 ** 40, 8, true)];
 const values = [utf8("one"), utf8("")];

@@ -1,6 +1,6 @@
 import type { FastBatch } from "@kvorum/backends";
 import { asBuffer } from "@kvorum/base";
-import { isTombstoneKeyBytes, revisionKeyMain, revisionKeySub } from "./revision-key.js";
+import { isTombstoneKeyBytes, revisionKeyMain, revisionKeySub } from "./revision-key.ts";
 
 /**
  * Walks the records of one batch, exposing each as byte offsets. An object for every key and value

@@ -1,8 +1,8 @@
 import { mvccpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { MvccError } from "../error.js";
-import { KeyLeaf } from "../key-index/packed/key-leaf.js";
+import { MvccError } from "../error.ts";
+import { KeyLeaf } from "../key-index/packed/key-leaf.ts";
 import {
   encodeDeleted,
   encodeIndexedKey,
@@ -11,8 +11,8 @@ import {
   KeyValueReader,
   sizeOfKeyAlone,
   writeKeyAlone,
-} from "./key-value.js";
-import { Slab } from "./slab.js";
+} from "./key-value.ts";
+import { Slab } from "./slab.ts";
 
 const generated = (fields: KeyValueFields): Buffer =>
   Buffer.from(mvccpb.KeyValue.encode({ ...fields }).finish());

@@ -7,10 +7,10 @@ import {
   writeVarint,
   writeVarint64,
 } from "@kvorum/base";
-import { MvccError } from "../error.js";
-import type { FoundRevision } from "../key-index/found-revision.js";
-import type { KeyLeaf } from "../key-index/packed/key-leaf.js";
-import type { Slab } from "./slab.js";
+import { MvccError } from "../error.ts";
+import type { FoundRevision } from "../key-index/found-revision.ts";
+import type { KeyLeaf } from "../key-index/packed/key-leaf.ts";
+import type { Slab } from "./slab.ts";
 
 /** The fields of `mvccpb.KeyValue`; revisions and the version are safe integers, not negative. */
 export interface KeyValueFields {

@@ -1,6 +1,6 @@
 import type { FastView, ScanRange } from "@kvorum/backends";
-import { limits } from "../limits.js";
-import { BatchCursor } from "./batch-cursor.js";
+import { limits } from "../limits.ts";
+import { BatchCursor } from "./batch-cursor.ts";
 
 /**
  * Reads a few batches of revisions from one view, since some engines take longer to open a view

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.js";
-import { RecordArena, SlabPool } from "./record-arena.js";
+import { limits } from "../limits.ts";
+import { RecordArena, SlabPool } from "./record-arena.ts";
 
 /** @returns the address */
 function write(arena: RecordArena, record: Uint8Array): number {

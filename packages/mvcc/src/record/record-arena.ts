@@ -1,6 +1,6 @@
-import { limits } from "../limits.js";
-import { RecordBlocks } from "./record-blocks.js";
-import { Slab as CopySlab, MAPPED_BYTES } from "./slab.js";
+import { limits } from "../limits.ts";
+import { RecordBlocks } from "./record-blocks.ts";
+import { Slab as CopySlab, MAPPED_BYTES } from "./slab.ts";
 
 /** The location of a record: `bytes[start, end)`. `words` is a view of the same memory. */
 export interface RecordLocation {

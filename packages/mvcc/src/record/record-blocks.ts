@@ -1,4 +1,4 @@
-import { limits } from "../limits.js";
+import { limits } from "../limits.ts";
 
 interface Block {
   readonly bytes: Buffer;

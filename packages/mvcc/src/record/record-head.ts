@@ -1,4 +1,4 @@
-import type { KeyValueReader } from "./key-value.js";
+import type { KeyValueReader } from "./key-value.ts";
 
 /** What a restore needs of a record of bucket "key": everything but its value. */
 export interface RecordHead {

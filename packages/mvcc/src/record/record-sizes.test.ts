@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, putOf } from "../testing/requests.js";
-import type { RecordSizes, RecordTotal } from "./record-sizes.js";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, putOf } from "../testing/requests.ts";
+import type { RecordSizes, RecordTotal } from "./record-sizes.ts";
 
 async function scanned(opened: OpenedStore): Promise<RecordTotal> {
   const found = { count: 0, bytes: 0 };

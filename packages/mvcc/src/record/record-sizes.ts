@@ -1,6 +1,6 @@
 import type { StoreDigest } from "@kvorum/backends/digest";
-import type { Revision } from "../types.js";
-import { SizesByRevision, type Weight } from "./sizes-by-revision.js";
+import type { Revision } from "../types.ts";
+import { SizesByRevision, type Weight } from "./sizes-by-revision.ts";
 
 /** A number of records, and the bytes of their keys and values. */
 export interface RecordTotal {

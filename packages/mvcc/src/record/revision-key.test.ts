@@ -5,7 +5,7 @@ import {
   isTombstoneKey,
   revisionKeyMain,
   revisionKeySub,
-} from "./revision-key.js";
+} from "./revision-key.ts";
 
 test("has etcd's bytes", () => {
   expect(encodeRevisionKey(2, 0).toString("hex")).toBe("00000000000000025f0000000000000000");

@@ -1,4 +1,4 @@
-import { requireBytes } from "./stored-value.js";
+import { requireBytes } from "./stored-value.ts";
 
 /**
  * The key of a record in bucket "key":

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { SizesByRevision } from "./sizes-by-revision.js";
+import { SizesByRevision } from "./sizes-by-revision.ts";
 
 test("gives each size once, whatever was taken before and however far revisions are apart", () => {
   const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));

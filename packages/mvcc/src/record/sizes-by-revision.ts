@@ -1,4 +1,4 @@
-import type { Revision } from "../types.js";
+import type { Revision } from "../types.ts";
 
 /**
  * The size of each stored record, by revision. It is needed when a compaction deletes the record or

@@ -1,6 +1,6 @@
 // Reads the values of the small buckets. One that can't be read is corruption, like a lost record.
 import { asBuffer, messageOf } from "@kvorum/base";
-import { lossError } from "../error.js";
+import { lossError } from "../error.ts";
 
 /**
  * Returns a stored value that has at least `bytesMin` bytes.

@@ -18,20 +18,20 @@ import {
 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
-import { BufferedBackend } from "../buffer/buffered-backend.js";
-import { checkStore, SMALL_BUCKETS, verifiedView } from "../check/digest-check.js";
-import { isLoss } from "../error.js";
-import { Store } from "../store.js";
-import { contentOf, ForgetfulEngine, nameOf } from "../testing/forgetful-engine.js";
-import { FakeLeases } from "../testing/open-store.js";
-import { RandomRequests } from "../testing/random-requests.js";
-import { copyOf, mortal, settled } from "../testing/simulated-process.js";
+import { BufferedBackend } from "../buffer/buffered-backend.ts";
+import { checkStore, SMALL_BUCKETS, verifiedView } from "../check/digest-check.ts";
+import { isLoss } from "../error.ts";
+import { Store } from "../store.ts";
+import { contentOf, ForgetfulEngine, nameOf } from "../testing/forgetful-engine.ts";
+import { FakeLeases } from "../testing/open-store.ts";
+import { RandomRequests } from "../testing/random-requests.ts";
+import { copyOf, mortal, settled } from "../testing/simulated-process.ts";
 import {
   INDEX_ENDING,
   removeIfPresent,
   TOMBSTONES_ENDING,
-} from "./checkpoint/checkpoint-location.js";
-import { scrubStore } from "./scrub-store.js";
+} from "./checkpoint/checkpoint-location.ts";
+import { scrubStore } from "./scrub-store.ts";
 
 const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 

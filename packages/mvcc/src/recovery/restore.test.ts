@@ -1,15 +1,15 @@
 import { createMemoryEngine, MemoryDisk, type Op } from "@kvorum/backends";
 import { utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { encodeKeyValue } from "../record/key-value.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
+import { encodeKeyValue } from "../record/key-value.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
 import {
   FakeLeases,
   type OpenedStore,
   type OpenStoreOptions,
   openStore,
-} from "../testing/open-store.js";
-import { plain, putOf, rangeOf } from "../testing/requests.js";
+} from "../testing/open-store.ts";
+import { plain, putOf, rangeOf } from "../testing/requests.ts";
 
 interface Written {
   readonly main: number;

@@ -1,21 +1,21 @@
 import type { FastBatch, FastView } from "@kvorum/backends";
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { MvccError } from "../error.js";
-import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
-import { orderOfTexts } from "../key-index/key-order.js";
-import type { EntryTable } from "../key-index/packed/entry-table.js";
-import { IndexFiller } from "../key-index/packed/index-filler.js";
-import { SUB_MAX } from "../key-index/packed/key-rows.js";
-import { TreeIndex } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import { KeyValueReader } from "../record/key-value.js";
-import { headOf, type RecordHead } from "../record/record-head.js";
-import type { RecordSizes } from "../record/record-sizes.js";
-import { encodeRevisionKey } from "../record/revision-key.js";
-import type { Revision, RevisionGap, StrayRecord, Tombstone } from "../types.js";
-import { type DeltaFrame, headsIn } from "./checkpoint/delta-frame.js";
-import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.js";
+import { MvccError } from "../error.ts";
+import { DELETED, type FoundRevision } from "../key-index/found-revision.ts";
+import { orderOfTexts } from "../key-index/key-order.ts";
+import type { EntryTable } from "../key-index/packed/entry-table.ts";
+import { IndexFiller } from "../key-index/packed/index-filler.ts";
+import { SUB_MAX } from "../key-index/packed/key-rows.ts";
+import { TreeIndex } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import { KeyValueReader } from "../record/key-value.ts";
+import { headOf, type RecordHead } from "../record/record-head.ts";
+import type { RecordSizes } from "../record/record-sizes.ts";
+import { encodeRevisionKey } from "../record/revision-key.ts";
+import type { Revision, RevisionGap, StrayRecord, Tombstone } from "../types.ts";
+import { type DeltaFrame, headsIn } from "./checkpoint/delta-frame.ts";
+import type { LoadedCheckpoint } from "./checkpoint/load-checkpoint.ts";
 
 /** A record of bucket "key" as the index needs it. */
 type RestoredRecord = FoundRevision & { lease: bigint };

@@ -1,10 +1,10 @@
 import { type Clock, SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { turns } from "../testing/manual-backend.js";
-import { openStore } from "../testing/open-store.js";
-import { putOf } from "../testing/requests.js";
-import { limits } from "./checkpoint/limits.js";
-import { pacedScan } from "./scrub-store.js";
+import { turns } from "../testing/manual-backend.ts";
+import { openStore } from "../testing/open-store.ts";
+import { putOf } from "../testing/requests.ts";
+import { limits } from "./checkpoint/limits.ts";
+import { pacedScan } from "./scrub-store.ts";
 
 // SQLite's journal grows while views follow each other, and each view takes longer with it.
 test("a paced scan leaves an engine without a view most of the time, however slow that is", async () => {

@@ -1,11 +1,11 @@
 import { bytesToLatin1, type Clock, Pacer } from "@kvorum/base";
-import type { RecordStore } from "../buffer/record-store.js";
-import { checkStore, SMALL_BUCKETS } from "../check/digest-check.js";
-import { checkedView } from "../check/size-check.js";
-import { lossError } from "../error.js";
-import { BatchCursor } from "../record/batch-cursor.js";
-import { encodeRevisionKey, revisionKeyMain, revisionKeySub } from "../record/revision-key.js";
-import { limits } from "./checkpoint/limits.js";
+import type { RecordStore } from "../buffer/record-store.ts";
+import { checkStore, SMALL_BUCKETS } from "../check/digest-check.ts";
+import { checkedView } from "../check/size-check.ts";
+import { lossError } from "../error.ts";
+import { BatchCursor } from "../record/batch-cursor.ts";
+import { encodeRevisionKey, revisionKeyMain, revisionKeySub } from "../record/revision-key.ts";
+import { limits } from "./checkpoint/limits.ts";
 
 export interface ScanPace {
   readonly clock: Clock;

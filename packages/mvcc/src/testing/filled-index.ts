@@ -1,7 +1,7 @@
-import type { FoundRevision } from "../key-index/found-revision.js";
-import type { EntryTable } from "../key-index/packed/entry-table.js";
-import { IndexFiller } from "../key-index/packed/index-filler.js";
-import { TreeIndex } from "../key-index/tree-index.js";
+import type { FoundRevision } from "../key-index/found-revision.ts";
+import type { EntryTable } from "../key-index/packed/entry-table.ts";
+import { IndexFiller } from "../key-index/packed/index-filler.ts";
+import { TreeIndex } from "../key-index/tree-index.ts";
 
 /** All that an index knows of a key. */
 export interface PlainEntry {

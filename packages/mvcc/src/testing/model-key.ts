@@ -1,4 +1,4 @@
-import { DELETED, type FoundRevision } from "../key-index/found-revision.js";
+import { DELETED, type FoundRevision } from "../key-index/found-revision.ts";
 
 /**
  * The revisions of one key as plain lists, one for each generation, the way etcd's keyIndex has

@@ -1,6 +1,6 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { crc32c } from "@kvorum/base/checksum";
-import type { PlainKeyValue } from "./requests.js";
+import type { PlainKeyValue } from "./requests.ts";
 
 /** A change of one key in the model's list of changes, which is never shortened. */
 interface Change extends PlainKeyValue {

@@ -2,14 +2,14 @@ import { type Backend, createMemoryEngine, type FastBackend, MemoryDisk } from "
 import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
 import type { LeaseId, MainRevision } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BufferedBackend } from "../buffer/buffered-backend.js";
-import type { BufferedBackendOptions, CommitPut } from "../buffer/buffered-backend-options.js";
-import type { KeysByLease } from "../lease/keys-by-lease.js";
-import type { LeaseAttachments } from "../lease/lease-attachments.js";
-import { LeasedKeys } from "../lease/leased-keys.js";
-import { Store } from "../store.js";
-import type { StoreOptions } from "../store-options.js";
-import type { RevisionEvents, WatchSink } from "../types.js";
+import { BufferedBackend } from "../buffer/buffered-backend.ts";
+import type { BufferedBackendOptions, CommitPut } from "../buffer/buffered-backend-options.ts";
+import type { KeysByLease } from "../lease/keys-by-lease.ts";
+import type { LeaseAttachments } from "../lease/lease-attachments.ts";
+import { LeasedKeys } from "../lease/leased-keys.ts";
+import { Store } from "../store.ts";
+import type { StoreOptions } from "../store-options.ts";
+import type { RevisionEvents, WatchSink } from "../types.ts";
 
 /** Attachments as the store tells them, by lease. */
 export class FakeLeases implements LeaseAttachments {

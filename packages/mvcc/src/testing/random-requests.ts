@@ -1,6 +1,6 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { latin1ToBytes, type Prng } from "@kvorum/base";
-import { op } from "./requests.js";
+import { op } from "./requests.ts";
 
 /** Few keys, so that they meet often; with bytes below and above ASCII. */
 const KEYS = ["a", "a\0", "ab", "b", "b/1", "b/2", "b0", "c", "\x80", "\xff", "\xff\xff"];

@@ -1,6 +1,6 @@
 import { etcdserverpb, mvccpb, type RawKeyValue } from "@kvorum/api";
 import { utf8 } from "@kvorum/base";
-import type { StoreEvent } from "../types.js";
+import type { StoreEvent } from "../types.ts";
 
 type Partially<Message> = { readonly [Field in keyof Message]?: Message[Field] };
 type Texts = { readonly key: string; readonly rangeEnd?: string };

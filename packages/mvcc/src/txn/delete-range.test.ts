@@ -1,9 +1,9 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { unpacked } from "../events/packed-deletions.js";
-import { type FakeLeases, type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, op, plain, plainEvent, putOf, rangeOf, txnOf } from "../testing/requests.js";
+import { unpacked } from "../events/packed-deletions.ts";
+import { type FakeLeases, type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, op, plain, plainEvent, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 /** Enough for an index of many nodes. */
 const KEYS = 3_000;

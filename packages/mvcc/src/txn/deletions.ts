@@ -1,12 +1,12 @@
 import type { etcdserverpb, RawDeleteRangeResponse } from "@kvorum/api";
 import { bytesToLatin1, type MainRevision } from "@kvorum/base";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { limits } from "../limits.js";
-import { type StoreState, toKeyRange } from "../store-state.js";
-import type { Revision } from "../types.js";
-import { PreviousRecords } from "./previous-records.js";
-import type { SteppedWrite } from "./sliced-write.js";
-import type { WriteTransaction } from "./write-transaction.js";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { limits } from "../limits.ts";
+import { type StoreState, toKeyRange } from "../store-state.ts";
+import type { Revision } from "../types.ts";
+import { PreviousRecords } from "./previous-records.ts";
+import type { SteppedWrite } from "./sliced-write.ts";
+import type { WriteTransaction } from "./write-transaction.ts";
 
 /** A DeleteRange request in progress, alone or within a transaction. */
 export class RangeDeletion implements SteppedWrite<RawDeleteRangeResponse> {

@@ -1,10 +1,10 @@
 import type { RawKeyValue } from "@kvorum/api";
-import { limits } from "../limits.js";
-import { prefetchRevisions } from "../read/prefetch.js";
-import { chargeBudget, fitsResponseBudget, type ResponseBudget } from "../read/response-budget.js";
-import { UnreadRecords } from "../read/unread-records.js";
-import type { StoreState } from "../store-state.js";
-import type { Revision } from "../types.js";
+import { limits } from "../limits.ts";
+import { prefetchRevisions } from "../read/prefetch.ts";
+import { chargeBudget, fitsResponseBudget, type ResponseBudget } from "../read/response-budget.ts";
+import { UnreadRecords } from "../read/unread-records.ts";
+import type { StoreState } from "../store-state.ts";
+import type { Revision } from "../types.ts";
 
 /** The old records of a deletion or a put, for `prev_kv`. */
 export class PreviousRecords {

@@ -1,5 +1,5 @@
 import { extendCrc32c } from "@kvorum/base/checksum";
-import { limits } from "../limits.js";
+import { limits } from "../limits.ts";
 
 /** The sum as it was at some moment. Only `RecordSum` reads and changes it. */
 export interface SumMark {

@@ -1,10 +1,10 @@
 import type { MainRevision } from "@kvorum/base";
-import { DeleteEvent } from "../events/delete-event.js";
-import { appendEvent } from "../events/packed-deletions.js";
-import { storedEvent } from "../events/stored-event.js";
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import type { RevisionEvents, StoreEvent } from "../types.js";
+import { DeleteEvent } from "../events/delete-event.ts";
+import { appendEvent } from "../events/packed-deletions.ts";
+import { storedEvent } from "../events/stored-event.ts";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import type { RevisionEvents, StoreEvent } from "../types.ts";
 
 /**
  * Collects the events of the revision that is being written, for the store's `watchSink`. To save

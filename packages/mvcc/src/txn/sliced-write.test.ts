@@ -1,13 +1,13 @@
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { limits } from "../limits.js";
-import type { Store } from "../store.js";
-import { openStore } from "../testing/open-store.js";
-import { deleteOf, op, putOf, txnOf } from "../testing/requests.js";
-import type { WatchSource } from "../types.js";
-import { FakeOutput } from "../watch/testing/fake-output.js";
-import { createRequest, testHeader } from "../watch/testing/requests.js";
-import { WatchHub } from "../watch/watch-hub.js";
+import { limits } from "../limits.ts";
+import type { Store } from "../store.ts";
+import { openStore } from "../testing/open-store.ts";
+import { deleteOf, op, putOf, txnOf } from "../testing/requests.ts";
+import type { WatchSource } from "../types.ts";
+import { FakeOutput } from "../watch/testing/fake-output.ts";
+import { createRequest, testHeader } from "../watch/testing/requests.ts";
+import { WatchHub } from "../watch/watch-hub.ts";
 
 const KEYS = ["a", "b", "c", "d", "e"];
 

@@ -1,6 +1,6 @@
-import { limits } from "../limits.js";
-import type { StoreState } from "../store-state.js";
-import type { WriteTransaction } from "./write-transaction.js";
+import { limits } from "../limits.ts";
+import type { StoreState } from "../store-state.ts";
+import type { WriteTransaction } from "./write-transaction.ts";
 
 /** The work of one request, which can be interrupted between any two steps. */
 export interface SteppedWrite<Response> {

@@ -1,13 +1,13 @@
 import { apiError, type etcdserverpb, type RawResponse, type RawTxnResponse } from "@kvorum/api";
-import { limits } from "../limits.js";
-import { keysReadBy, prefetchKeys } from "../read/prefetch.js";
-import { type RangeAt, RangeRead, rangeNow } from "../read/range.js";
-import { readableRevision, type StoreState } from "../store-state.js";
-import { RangeDeletion } from "./deletions.js";
-import type { SteppedWrite } from "./sliced-write.js";
-import { Compares } from "./txn-compare.js";
-import { TxnLists } from "./txn-lists.js";
-import { checkPut, type WriteTransaction } from "./write-transaction.js";
+import { limits } from "../limits.ts";
+import { keysReadBy, prefetchKeys } from "../read/prefetch.ts";
+import { type RangeAt, RangeRead, rangeNow } from "../read/range.ts";
+import { readableRevision, type StoreState } from "../store-state.ts";
+import { RangeDeletion } from "./deletions.ts";
+import type { SteppedWrite } from "./sliced-write.ts";
+import { Compares } from "./txn-compare.ts";
+import { TxnLists } from "./txn-lists.ts";
+import { checkPut, type WriteTransaction } from "./write-transaction.ts";
 
 /**
  * Whether each transaction on the chosen path has succeeded, in the order of a depth-first walk. It

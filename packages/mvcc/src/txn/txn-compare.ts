@@ -1,14 +1,14 @@
 import { etcdserverpb } from "@kvorum/api";
 import { compareBytes } from "@kvorum/base";
-import { emptyRevision } from "../key-index/found-revision.js";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { keyAfter } from "../key-index/tree-index.js";
-import { limits } from "../limits.js";
-import { prefetchRange } from "../read/prefetch.js";
-import { findNewest } from "../read/read-latest.js";
-import type { SteppedRead } from "../read/time-slices.js";
-import { KeyValueReader } from "../record/key-value.js";
-import { type StoreState, toKeyOrRange } from "../store-state.js";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { keyAfter } from "../key-index/tree-index.ts";
+import { limits } from "../limits.ts";
+import { prefetchRange } from "../read/prefetch.ts";
+import { findNewest } from "../read/read-latest.ts";
+import type { SteppedRead } from "../read/time-slices.ts";
+import { KeyValueReader } from "../record/key-value.ts";
+import { type StoreState, toKeyOrRange } from "../store-state.ts";
 
 const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
 

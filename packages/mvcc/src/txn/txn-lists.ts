@@ -5,7 +5,7 @@ import type {
   RawRangeResponse,
   UnreadList,
 } from "@kvorum/api";
-import { limits } from "../limits.js";
+import { limits } from "../limits.ts";
 
 /** A response may have one unread list for each this many bytes of its budget. Source: a choice. */
 const BUDGET_BYTES_OF_LIST = 2 * limits.unreadListBytes;

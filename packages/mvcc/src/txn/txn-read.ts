@@ -6,14 +6,14 @@ import {
   type ResponseConsumer,
 } from "@kvorum/api";
 import type { MainRevision } from "@kvorum/base";
-import { limits } from "../limits.js";
-import { RangeRead, rangeNow } from "../read/range.js";
-import { type ResponseBudget, responseBudget } from "../read/response-budget.js";
-import type { SteppedRead } from "../read/time-slices.js";
-import type { StoreState } from "../store-state.js";
-import { checkRangeRevision } from "./txn-apply.js";
-import { Compares } from "./txn-compare.js";
-import { TxnLists } from "./txn-lists.js";
+import { limits } from "../limits.ts";
+import { RangeRead, rangeNow } from "../read/range.ts";
+import { type ResponseBudget, responseBudget } from "../read/response-budget.ts";
+import type { SteppedRead } from "../read/time-slices.ts";
+import type { StoreState } from "../store-state.ts";
+import { checkRangeRevision } from "./txn-apply.ts";
+import { Compares } from "./txn-compare.ts";
+import { TxnLists } from "./txn-lists.ts";
 
 /**
  * A read-only transaction in progress: first its compares, then the chosen ranges. It sees the

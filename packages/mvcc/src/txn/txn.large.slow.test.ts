@@ -1,10 +1,10 @@
 import { etcdserverpb, type RawRangeResponse, type RawTxnResponse } from "@kvorum/api";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { RecordReader } from "../cache/record-reader.js";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
-import { TxnLists } from "./txn-lists.js";
+import { RecordReader } from "../cache/record-reader.ts";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
+import { TxnLists } from "./txn-lists.ts";
 
 const { Compare_CompareResult: Result, Compare_CompareTarget: Target } = etcdserverpb;
 

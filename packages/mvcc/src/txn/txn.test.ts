@@ -1,8 +1,8 @@
 import { etcdserverpb, type RawResponse, type RawTxnResponse } from "@kvorum/api";
 import { utf8 } from "@kvorum/base";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.js";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 const { Compare_CompareResult: Is, Compare_CompareTarget: Target } = etcdserverpb;
 

@@ -6,9 +6,9 @@ import {
   type WriteConsumer,
 } from "@kvorum/api";
 import { asBuffer, assert, bytesToLatin1 } from "@kvorum/base";
-import { emptyRevision } from "../key-index/found-revision.js";
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { type ResponseBudget, responseBudget } from "../read/response-budget.js";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { type ResponseBudget, responseBudget } from "../read/response-budget.ts";
 import {
   encodeKeyValue,
   KeyValueReader,
@@ -16,11 +16,11 @@ import {
   sizeOfKeyValue,
   writeKeyAlone,
   writeKeyValue,
-} from "../record/key-value.js";
-import type { StoreState } from "../store-state.js";
-import type { Revision } from "../types.js";
-import { PreviousRecords } from "./previous-records.js";
-import { RevisionEventList } from "./revision-event-list.js";
+} from "../record/key-value.ts";
+import type { StoreState } from "../store-state.ts";
+import type { Revision } from "../types.ts";
+import { PreviousRecords } from "./previous-records.ts";
+import { RevisionEventList } from "./revision-event-list.ts";
 
 /**
  * Step 10 of the write path: all changes of one main revision. Each change is visible to the reads

@@ -1,4 +1,4 @@
-import type { Cohort, ResponseKind, Watcher } from "./watcher.js";
+import type { Cohort, ResponseKind, Watcher } from "./watcher.ts";
 
 /** The cohorts of one stream. Joining and leaving take constant time. */
 export class CohortSet {

@@ -1,5 +1,5 @@
 import type { MainRevision } from "@kvorum/base";
-import type { Watcher } from "./watcher.js";
+import type { Watcher } from "./watcher.ts";
 
 /** Watchers whose start revision is in the future. Scanned only when one may be due. */
 export class FutureWatchers {

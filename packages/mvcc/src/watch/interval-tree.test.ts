@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { type Interval, IntervalTree } from "./interval-tree.js";
+import { type Interval, IntervalTree } from "./interval-tree.ts";
 
 const POINTS = Array.from({ length: 40 }, (_, i) => String.fromCharCode(65 + i));
 

@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { IntervalTree } from "./interval-tree.js";
-import { SelectorIndex } from "./selector-index.js";
-import type { Selector } from "./watcher.js";
+import { IntervalTree } from "./interval-tree.ts";
+import { SelectorIndex } from "./selector-index.ts";
+import type { Selector } from "./watcher.ts";
 
 it("lets go of many ranges in a few sweeps, and keeps none", () => {
   const index = new SelectorIndex();

@@ -1,7 +1,7 @@
-import { IntervalTree } from "./interval-tree.js";
-import { watchLimits } from "./limits.js";
-import { mapKeyOf } from "./map-key.js";
-import type { Selector } from "./watcher.js";
+import { IntervalTree } from "./interval-tree.ts";
+import { watchLimits } from "./limits.ts";
+import { mapKeyOf } from "./map-key.ts";
+import type { Selector } from "./watcher.ts";
 
 /** Every selector in use: single keys in a map, ranges in an interval tree. */
 export class SelectorIndex {

@@ -1,6 +1,6 @@
-import type { KeyRange } from "../key-index/packed/key-tree.js";
-import { keyAfter } from "../key-index/tree-index.js";
-import type { ResponseKind, Selector } from "./watcher.js";
+import type { KeyRange } from "../key-index/packed/key-tree.ts";
+import { keyAfter } from "../key-index/tree-index.ts";
+import type { ResponseKind, Selector } from "./watcher.ts";
 
 /** Whether `key` is one of those that the selector asks for. */
 export function selects(selector: Selector, key: string): boolean {

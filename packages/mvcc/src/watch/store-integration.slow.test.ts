@@ -1,18 +1,18 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { unpacked } from "../events/packed-deletions.js";
-import { Lessor } from "../lease/lessor.js";
-import { FakeBufferedStore } from "../lease/testing/fake-buffered-store.js";
-import { limits } from "../limits.js";
-import { type OpenedStore, openStore } from "../testing/open-store.js";
-import { deleteOf, op, putOf, txnOf } from "../testing/requests.js";
-import type { WatchSink } from "../types.js";
-import { watchLimits } from "./limits.js";
-import { FakeOutput } from "./testing/fake-output.js";
-import { createRequest, testHeader } from "./testing/requests.js";
-import { WatchHub } from "./watch-hub.js";
-import type { WatchStream } from "./watch-stream.js";
+import { unpacked } from "../events/packed-deletions.ts";
+import { Lessor } from "../lease/lessor.ts";
+import { FakeBufferedStore } from "../lease/testing/fake-buffered-store.ts";
+import { limits } from "../limits.ts";
+import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { deleteOf, op, putOf, txnOf } from "../testing/requests.ts";
+import type { WatchSink } from "../types.ts";
+import { watchLimits } from "./limits.ts";
+import { FakeOutput } from "./testing/fake-output.ts";
+import { createRequest, testHeader } from "./testing/requests.ts";
+import { WatchHub } from "./watch-hub.ts";
+import type { WatchStream } from "./watch-stream.ts";
 
 /** The hub and the lessor on the real store, over the memory engine. */
 let opened: OpenedStore;

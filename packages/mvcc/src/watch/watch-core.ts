@@ -1,10 +1,10 @@
 import type { Clock, MainRevision } from "@kvorum/base";
-import type { WatchSource } from "../types.js";
-import type { EventLog } from "./catch-up/event-log.js";
-import type { FutureWatchers } from "./future-watchers.js";
-import type { WatchCounters } from "./output.js";
-import type { SelectorIndex } from "./selector-index.js";
-import type { HubStream } from "./watcher.js";
+import type { WatchSource } from "../types.ts";
+import type { EventLog } from "./catch-up/event-log.ts";
+import type { FutureWatchers } from "./future-watchers.ts";
+import type { WatchCounters } from "./output.ts";
+import type { SelectorIndex } from "./selector-index.ts";
+import type { HubStream } from "./watcher.ts";
 
 /** What the hub, its streams and the catch-up share. Owned by the hub; inner to this folder. */
 export interface WatchCore {

@@ -1,13 +1,13 @@
 import { type etcdserverpb, mvccpb } from "@kvorum/api";
 import { createPrng, type MainRevision, type Prng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import type { StoreEvent } from "../types.js";
-import { FakeOutput } from "./testing/fake-output.js";
-import { type Change, FakeStore } from "./testing/fake-store.js";
-import { ManualClock } from "./testing/manual-clock.js";
-import { createRequest, testHeader } from "./testing/requests.js";
-import { WatchHub } from "./watch-hub.js";
-import type { WatchStream } from "./watch-stream.js";
+import type { StoreEvent } from "../types.ts";
+import { FakeOutput } from "./testing/fake-output.ts";
+import { type Change, FakeStore } from "./testing/fake-store.ts";
+import { ManualClock } from "./testing/manual-clock.ts";
+import { createRequest, testHeader } from "./testing/requests.ts";
+import { WatchHub } from "./watch-hub.ts";
+import type { WatchStream } from "./watch-stream.ts";
 
 const KEYS = ["a", "ab", "b", "ba", "c", "d\x00", "e\xff", "f"];
 const FRAGMENT_BYTES = 120;

@@ -1,19 +1,19 @@
 import type { Clock, MainRevision } from "@kvorum/base";
-import { eventCountOf, isPacked, type PackedDeletions } from "../events/packed-deletions.js";
-import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../types.js";
-import { CatchUp } from "./catch-up/catch-up.js";
-import { EventLog, LoggedEvent } from "./catch-up/event-log.js";
-import { Batch } from "./delivery/batch.js";
-import { EncodedEvents, encodeEvents } from "./delivery/encoded-events.js";
-import { encodeHead } from "./delivery/wire.js";
-import { FutureWatchers } from "./future-watchers.js";
-import { watchLimits } from "./limits.js";
-import type { WatchCounters } from "./output.js";
-import { selects } from "./selector.js";
-import { SelectorIndex } from "./selector-index.js";
-import type { WatchCore } from "./watch-core.js";
-import { WatchStream, type WatchStreamOptions } from "./watch-stream.js";
-import type { HubStream, ResponseKind, Selector } from "./watcher.js";
+import { eventCountOf, isPacked, type PackedDeletions } from "../events/packed-deletions.ts";
+import type { KeyAt, RevisionEvents, StoreEvent, WatchSink, WatchSource } from "../types.ts";
+import { CatchUp } from "./catch-up/catch-up.ts";
+import { EventLog, LoggedEvent } from "./catch-up/event-log.ts";
+import { Batch } from "./delivery/batch.ts";
+import { EncodedEvents, encodeEvents } from "./delivery/encoded-events.ts";
+import { encodeHead } from "./delivery/wire.ts";
+import { FutureWatchers } from "./future-watchers.ts";
+import { watchLimits } from "./limits.ts";
+import type { WatchCounters } from "./output.ts";
+import { selects } from "./selector.ts";
+import { SelectorIndex } from "./selector-index.ts";
+import type { WatchCore } from "./watch-core.ts";
+import { WatchStream, type WatchStreamOptions } from "./watch-stream.ts";
+import type { HubStream, ResponseKind, Selector } from "./watcher.ts";
 
 export interface WatchHubOptions {
   readonly source: WatchSource;

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { Batch } from "./delivery/batch.js";
-import { watchLimits } from "./limits.js";
-import { FakeOutput } from "./testing/fake-output.js";
-import { createRequest } from "./testing/requests.js";
-import { PROGRESS_MS, StreamHarness } from "./testing/stream-harness.js";
+import { Batch } from "./delivery/batch.ts";
+import { watchLimits } from "./limits.ts";
+import { FakeOutput } from "./testing/fake-output.ts";
+import { createRequest } from "./testing/requests.ts";
+import { PROGRESS_MS, StreamHarness } from "./testing/stream-harness.ts";
 
 const COMPACTED = "etcdserver: mvcc: required revision has been compacted";
 let harness: StreamHarness;

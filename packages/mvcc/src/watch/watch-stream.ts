@@ -1,16 +1,16 @@
 import { etcdserverpb } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision, type Timer } from "@kvorum/base";
-import { CohortSet } from "./cohort-set.js";
-import { readCreateRequest, type WatchedRange } from "./create-request.js";
-import type { Batch } from "./delivery/batch.js";
-import { DeliveryQueue } from "./delivery/delivery-queue.js";
-import { recipientsOf, singleRecipient } from "./delivery/recipients.js";
-import { type ControlResponse, encodeControlResponse, encodeIdField } from "./delivery/wire.js";
-import { watchLimits } from "./limits.js";
-import type { WatchOutput } from "./output.js";
-import { responseKind } from "./selector.js";
-import type { WatchCore } from "./watch-core.js";
-import type { Cohort, HubStream, Watcher } from "./watcher.js";
+import { CohortSet } from "./cohort-set.ts";
+import { readCreateRequest, type WatchedRange } from "./create-request.ts";
+import type { Batch } from "./delivery/batch.ts";
+import { DeliveryQueue } from "./delivery/delivery-queue.ts";
+import { recipientsOf, singleRecipient } from "./delivery/recipients.ts";
+import { type ControlResponse, encodeControlResponse, encodeIdField } from "./delivery/wire.ts";
+import { watchLimits } from "./limits.ts";
+import type { WatchOutput } from "./output.ts";
+import { responseKind } from "./selector.ts";
+import type { WatchCore } from "./watch-core.ts";
+import type { Cohort, HubStream, Watcher } from "./watcher.ts";
 
 /** The id of responses that belong to no watcher: refusals and progress of the whole stream. */
 const INVALID_ID_FIELD = encodeIdField(-1n);

@@ -1,6 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
-import type { LoggedEvent } from "./catch-up/event-log.js";
-import type { Batch } from "./delivery/batch.js";
+import type { LoggedEvent } from "./catch-up/event-log.ts";
+import type { Batch } from "./delivery/batch.ts";
 
 /**
  * What the hub knows of its watchers. The records name one another:

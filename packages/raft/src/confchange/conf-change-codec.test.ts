@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { ConfChangeTransition, ConfChangeType, EntryType } from "../types.js";
-import { decodeConfChange, encodeConfChange } from "./conf-change-codec.js";
+import { ConfChangeTransition, ConfChangeType, EntryType } from "../types.ts";
+import { decodeConfChange, encodeConfChange } from "./conf-change-codec.ts";
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
 const context = Uint8Array.of(0x7b, 0x7d);

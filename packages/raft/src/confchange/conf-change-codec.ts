@@ -6,7 +6,7 @@ import {
   varintValue64,
   writeVarint64,
 } from "@kvorum/base";
-import { emptyBytes } from "../messages.js";
+import { emptyBytes } from "../messages.ts";
 import {
   type ConfChange,
   type ConfChangeSingle,
@@ -14,7 +14,7 @@ import {
   ConfChangeType,
   type ConfChangeV2,
   EntryType,
-} from "../types.js";
+} from "../types.ts";
 
 /**
  * The data of conf change entries: raftpb.ConfChange and raftpb.ConfChangeV2.

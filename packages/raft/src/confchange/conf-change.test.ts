@@ -5,9 +5,9 @@ import {
   ConfChangeType,
   type ConfChangeV2,
   type ConfState,
-} from "../types.js";
-import { changeConfiguration } from "./conf-change.js";
-import { noConfState, normalizeConfState } from "./conf-state.js";
+} from "../types.ts";
+import { changeConfiguration } from "./conf-change.ts";
+import { noConfState, normalizeConfState } from "./conf-state.ts";
 
 const context = new Uint8Array(0);
 const { Auto, JointExplicit, JointImplicit } = ConfChangeTransition;

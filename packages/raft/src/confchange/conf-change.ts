@@ -6,8 +6,8 @@ import {
   ConfChangeType,
   type ConfChangeV2,
   type ConfState,
-} from "../types.js";
-import { sortedIds } from "./conf-state.js";
+} from "../types.ts";
+import { sortedIds } from "./conf-state.ts";
 
 /**
  * The configuration after `change`.

@@ -1,5 +1,5 @@
 import type { MemberId } from "@kvorum/base";
-import type { ConfState } from "../types.js";
+import type { ConfState } from "../types.ts";
 
 /** The empty configuration, of a member that waits for a leader to send it one. */
 export const noConfState: ConfState = {

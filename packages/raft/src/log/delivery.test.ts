@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { noConfState } from "../confchange/conf-state.js";
-import { type Entry, EntryType } from "../types.js";
-import { Delivery } from "./delivery.js";
-import { RaftLog } from "./raft-log.js";
+import { noConfState } from "../confchange/conf-state.ts";
+import { type Entry, EntryType } from "../types.ts";
+import { Delivery } from "./delivery.ts";
+import { RaftLog } from "./raft-log.ts";
 
 const normal = (index: number): Entry => {
   return { type: EntryType.Normal, term: 1, index, data: new Uint8Array(100).fill(index) };

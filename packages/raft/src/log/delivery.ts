@@ -1,9 +1,9 @@
 import type { LogIndex } from "@kvorum/base";
 import { Fifo } from "@kvorum/base";
-import { noEntries, payloadBytes } from "../messages.js";
-import type { Backlog, RawNodeOptions } from "../raw-node.js";
-import type { Entry } from "../types.js";
-import type { RaftLog } from "./raft-log.js";
+import { noEntries, payloadBytes } from "../messages.ts";
+import type { Backlog, RawNodeOptions } from "../raw-node.ts";
+import type { Entry } from "../types.ts";
+import type { RaftLog } from "./raft-log.ts";
 
 /**
  * Hands committed entries to the application no faster than it applies them. The rest wait in the

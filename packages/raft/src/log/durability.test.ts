@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Durability } from "./durability.js";
+import { Durability } from "./durability.ts";
 
 it("acknowledges saves in order", () => {
   const durability = new Durability(3);

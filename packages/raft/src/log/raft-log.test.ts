@@ -1,9 +1,9 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { noConfState } from "../confchange/conf-state.js";
-import { entryBytes } from "../messages.js";
-import { type Entry, EntryType } from "../types.js";
-import { RaftLog } from "./raft-log.js";
+import { noConfState } from "../confchange/conf-state.ts";
+import { entryBytes } from "../messages.ts";
+import { type Entry, EntryType } from "../types.ts";
+import { RaftLog } from "./raft-log.ts";
 
 function entry(index: number, term: number, bytes = 0): Entry {
   return { type: EntryType.Normal, term, index, data: new Uint8Array(bytes) };

@@ -1,9 +1,9 @@
 import { assert, type LogIndex, type Term, violated } from "@kvorum/base";
-import { raftLimits } from "../limits.js";
-import { entryBytes, noEntries, payloadBytes } from "../messages.js";
-import { type Entry, EntryType, type Snapshot } from "../types.js";
-import { Durability } from "./durability.js";
-import { UnloadedPart } from "./unloaded-part.js";
+import { raftLimits } from "../limits.ts";
+import { entryBytes, noEntries, payloadBytes } from "../messages.ts";
+import { type Entry, EntryType, type Snapshot } from "../types.ts";
+import { Durability } from "./durability.ts";
+import { UnloadedPart } from "./unloaded-part.ts";
 
 /**
  * The log in memory, and how far it is committed, handed to the application and applied.

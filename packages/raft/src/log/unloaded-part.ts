@@ -1,5 +1,5 @@
 import { assert, type LogIndex, type Term } from "@kvorum/base";
-import { type Entry, EntryType } from "../types.js";
+import { type Entry, EntryType } from "../types.ts";
 
 /** What the log keeps in memory about unloaded entries: their terms and conf changes. */
 export class UnloadedPart {

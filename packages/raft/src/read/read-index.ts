@@ -1,9 +1,9 @@
 import { hexId } from "@kvorum/base";
-import { type Core, draft, send } from "../core.js";
-import { emptyBytes } from "../messages.js";
-import type { ProposalResult } from "../raw-node.js";
-import type { FollowerProgress } from "../tracker/follower-progress.js";
-import { type Message, MessageType } from "../types.js";
+import { type Core, draft, send } from "../core.ts";
+import { emptyBytes } from "../messages.ts";
+import type { ProposalResult } from "../raw-node.ts";
+import type { FollowerProgress } from "../tracker/follower-progress.ts";
+import { type Message, MessageType } from "../types.ts";
 
 /**
  * Linearizable reads without a log entry (Raft thesis, section 6.4). The leader notes its commit

@@ -1,6 +1,6 @@
 import type { LogIndex } from "@kvorum/base";
-import { raftLimits } from "../limits.js";
-import type { Message } from "../types.js";
+import { raftLimits } from "../limits.ts";
+import type { Message } from "../types.ts";
 
 /** A read that waits until a quorum confirms that this member was the leader when it arrived. */
 export interface WaitingRead {

@@ -1,16 +1,16 @@
 import { assert, type MemberId } from "@kvorum/base";
-import { noConfState } from "../confchange/conf-state.js";
+import { noConfState } from "../confchange/conf-state.ts";
 import {
   type ConfChangeSingle,
   ConfChangeTransition,
   ConfChangeType,
   type Entry,
   EntryType,
-} from "../types.js";
-import { encodeText } from "./disk.js";
-import { type Environment, freshDisk, type LogLevel } from "./environment.js";
-import type { HostTuning } from "./host.js";
-import { describeEntry, describeReady, describeStatus } from "./transcript.js";
+} from "../types.ts";
+import { encodeText } from "./disk.ts";
+import { type Environment, freshDisk, type LogLevel } from "./environment.ts";
+import type { HostTuning } from "./host.ts";
+import { describeEntry, describeReady, describeStatus } from "./transcript.ts";
 
 /** The words of a command: those with "=" are options, the others are in order. */
 export interface Words {

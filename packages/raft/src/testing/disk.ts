@@ -1,6 +1,6 @@
 import { assert, type LogIndex } from "@kvorum/base";
-import { noConfState } from "../confchange/conf-state.js";
-import type { ConfState, Entry, HardState, Snapshot } from "../types.js";
+import { noConfState } from "../confchange/conf-state.ts";
+import type { ConfState, Entry, HardState, Snapshot } from "../types.ts";
 
 /**
  * What a member finds after a crash: hard state and log as saved, and the state of the application

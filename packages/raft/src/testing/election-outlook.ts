@@ -1,6 +1,6 @@
 import type { MemberId } from "@kvorum/base";
-import { jointVote, majorityVote } from "../tracker/quorum.js";
-import type { Host } from "./host.js";
+import { jointVote, majorityVote } from "../tracker/quorum.ts";
+import type { Host } from "./host.ts";
 
 /**
  * Whether none of `hosts` leads and none could win an election, however long they wait.

@@ -1,9 +1,9 @@
 import { assert, type MemberId } from "@kvorum/base";
-import { messageName } from "../messages.js";
-import type { ConfState, Message } from "../types.js";
-import { Disk } from "./disk.js";
-import { Host, type HostTuning } from "./host.js";
-import { describeMessage, describeReady } from "./transcript.js";
+import { messageName } from "../messages.ts";
+import type { ConfState, Message } from "../types.ts";
+import { Disk } from "./disk.ts";
+import { Host, type HostTuning } from "./host.ts";
+import { describeMessage, describeReady } from "./transcript.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error" | "none";
 

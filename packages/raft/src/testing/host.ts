@@ -1,7 +1,7 @@
 import { assert, createPrng, type LogIndex, type MemberId, type Prng } from "@kvorum/base";
-import { decodeConfChange } from "../confchange/conf-change-codec.js";
-import { createRawNode } from "../create-raw-node.js";
-import type { RawNode, RawNodeOptions, Ready } from "../raw-node.js";
+import { decodeConfChange } from "../confchange/conf-change-codec.ts";
+import { createRawNode } from "../create-raw-node.ts";
+import type { RawNode, RawNodeOptions, Ready } from "../raw-node.ts";
 import {
   type ConfState,
   type Entry,
@@ -9,8 +9,8 @@ import {
   type Message,
   type ReadState,
   type Snapshot,
-} from "../types.js";
-import { type Disk, decodeState, decodeText, encodeState } from "./disk.js";
+} from "../types.ts";
+import { type Disk, decodeState, decodeText, encodeState } from "./disk.ts";
 
 export type HostTuning = Partial<
   Omit<

@@ -1,7 +1,7 @@
 import { assert, type LogIndex, type MemberId, type Term } from "@kvorum/base";
-import { type Entry, EntryType, type ReadState } from "../types.js";
-import { bytesKey } from "./disk.js";
-import type { Host } from "./host.js";
+import { type Entry, EntryType, type ReadState } from "../types.ts";
+import { bytesKey } from "./disk.ts";
+import type { Host } from "./host.ts";
 
 /** What one member looked like after the last action on it. */
 interface Sight {

@@ -1,6 +1,6 @@
 import { assert } from "@kvorum/base";
-import { commands, type Words } from "./commands.js";
-import { Environment } from "./environment.js";
+import { commands, type Words } from "./commands.ts";
+import { Environment } from "./environment.ts";
 
 /**
  * Runs a script and returns its whole transcript. A line that begins with a space is output of a

@@ -1,7 +1,7 @@
 import { assert, createPrng, type MemberId, type Prng } from "@kvorum/base";
-import { changeConfiguration } from "../confchange/conf-change.js";
-import { noConfState } from "../confchange/conf-state.js";
-import { messageName } from "../messages.js";
+import { changeConfiguration } from "../confchange/conf-change.ts";
+import { noConfState } from "../confchange/conf-state.ts";
+import { messageName } from "../messages.ts";
 import {
   type ConfChangeSingle,
   ConfChangeTransition,
@@ -10,12 +10,12 @@ import {
   type ConfState,
   type Message,
   MessageType,
-} from "../types.js";
-import { Disk, encodeText } from "./disk.js";
-import { canNobodyLead } from "./election-outlook.js";
-import { Host, type HostTuning } from "./host.js";
-import { Invariants } from "./invariants.js";
-import { type ActionName, drawTuning, drawWeather, type Weather } from "./weather.js";
+} from "../types.ts";
+import { Disk, encodeText } from "./disk.ts";
+import { canNobodyLead } from "./election-outlook.ts";
+import { Host, type HostTuning } from "./host.ts";
+import { Invariants } from "./invariants.ts";
+import { type ActionName, drawTuning, drawWeather, type Weather } from "./weather.ts";
 
 export interface SimulationOptions {
   readonly seed: number;

@@ -1,10 +1,10 @@
-import { toV2 } from "../confchange/conf-change.js";
-import { decodeConfChange } from "../confchange/conf-change-codec.js";
-import { describeChanges, describeConfState } from "../describe.js";
-import { messageName } from "../messages.js";
-import type { RaftStatus, Ready } from "../raw-node.js";
-import { type Entry, EntryType, type Message, type Snapshot } from "../types.js";
-import { decodeState, decodeText } from "./disk.js";
+import { toV2 } from "../confchange/conf-change.ts";
+import { decodeConfChange } from "../confchange/conf-change-codec.ts";
+import { describeChanges, describeConfState } from "../describe.ts";
+import { messageName } from "../messages.ts";
+import type { RaftStatus, Ready } from "../raw-node.ts";
+import { type Entry, EntryType, type Message, type Snapshot } from "../types.ts";
+import { decodeState, decodeText } from "./disk.ts";
 
 /** A Ready as lines of a transcript. */
 export function describeReady(ready: Ready): string[] {

@@ -1,5 +1,5 @@
 import type { Prng } from "@kvorum/base";
-import type { HostTuning } from "./host.js";
+import type { HostTuning } from "./host.ts";
 
 /** How rough one simulated run is. Weights are parts of the sum of all weights. */
 export interface Weather {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { EntryType } from "../types.js";
-import { FollowerProgress } from "./follower-progress.js";
+import { EntryType } from "../types.ts";
+import { FollowerProgress } from "./follower-progress.ts";
 
 test("tiny entries fill the bytes in flight with their objects", () => {
   const bounds = { inflightMessagesMax: 512, inflightBytesMax: 1_000, entryOverheadBytes: 200 };

@@ -1,9 +1,9 @@
 import { type LogIndex, type MemberId, violated } from "@kvorum/base";
-import { raftLimits } from "../limits.js";
-import { payloadBytes } from "../messages.js";
-import type { FollowerState } from "../raw-node.js";
-import type { Entry } from "../types.js";
-import { Inflights } from "./inflights.js";
+import { raftLimits } from "../limits.ts";
+import { payloadBytes } from "../messages.ts";
+import type { FollowerState } from "../raw-node.ts";
+import type { Entry } from "../types.ts";
+import { Inflights } from "./inflights.ts";
 
 /**
  * What the leader knows of one member, and how it sends to it.

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { Inflights } from "./inflights.js";
+import { Inflights } from "./inflights.ts";
 
 it("behaves as a plain list does, through growth and wrapping", () => {
   const prng = createPrng(11);

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { jointVote, majorityValue, majorityVote, type VoteResult } from "./quorum.js";
+import { jointVote, majorityValue, majorityVote, type VoteResult } from "./quorum.ts";
 
 /** By definition: the largest value that more than half have reached. */
 function slowMajority(values: readonly number[]): number {

@@ -1,8 +1,8 @@
 import type { LogIndex, MemberId } from "@kvorum/base";
-import { noConfState, sortedIds } from "../confchange/conf-state.js";
-import type { ConfState } from "../types.js";
-import { FollowerProgress, type InflightBounds } from "./follower-progress.js";
-import { jointVote, majorityValue, majorityVote, type VoteResult } from "./quorum.js";
+import { noConfState, sortedIds } from "../confchange/conf-state.ts";
+import type { ConfState } from "../types.ts";
+import { FollowerProgress, type InflightBounds } from "./follower-progress.ts";
+import { jointVote, majorityValue, majorityVote, type VoteResult } from "./quorum.ts";
 
 /**
  * The configuration in force, the progress of its members and the votes of the running election.

@@ -1,6 +1,6 @@
 import { BUCKETS } from "@kvorum/backends/define";
 import { crc32c } from "@node-rs/crc32";
-import type { FileWindow } from "./file-window.js";
+import type { FileWindow } from "./file-window.ts";
 
 /**
  * A file of large values. Numbers are little-endian, checksums are masked CRC-32C. Source:

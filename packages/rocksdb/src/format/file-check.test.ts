@@ -4,9 +4,9 @@ import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
-import { loadLibrary } from "../library.js";
-import { FileCheck } from "./file-check.js";
-import { readIndex, readMetaIndex } from "./table-index.js";
+import { loadLibrary } from "../library.ts";
+import { FileCheck } from "./file-check.ts";
+import { readIndex, readMetaIndex } from "./table-index.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);

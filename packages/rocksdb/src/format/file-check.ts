@@ -2,10 +2,10 @@ import { open } from "node:fs/promises";
 import { extname } from "node:path";
 import type { IHasher } from "hash-wasm";
 import xxhash3 from "hash-wasm/dist/xxhash3.umd.min.js";
-import { FAMILY_OF_REVISIONS, isWholeBlobFile } from "./blob-file.js";
-import { FileWindow } from "./file-window.js";
-import { isWholeTable } from "./table-file.js";
-import { COMPRESSIONS } from "./table-index.js";
+import { FAMILY_OF_REVISIONS, isWholeBlobFile } from "./blob-file.ts";
+import { FileWindow } from "./file-window.ts";
+import { isWholeTable } from "./table-file.ts";
+import { COMPRESSIONS } from "./table-index.ts";
 
 /**
  * Verifies a store's files by RocksDB's own checksums, for which the library has no call. That

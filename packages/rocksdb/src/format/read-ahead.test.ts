@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { FAMILY_OF_REVISIONS, recordsIn } from "./blob-file.js";
-import { type Scan, withPrefetch } from "./read-ahead.js";
+import { FAMILY_OF_REVISIONS, recordsIn } from "./blob-file.ts";
+import { type Scan, withPrefetch } from "./read-ahead.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);

@@ -1,7 +1,7 @@
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join } from "node:path";
 import type { Bucket, StoredEntry, StoredRange } from "@kvorum/backends/define";
-import { FAMILY_OF_REVISIONS, familyOf, HEADER_BYTES, recordsIn } from "./blob-file.js";
+import { FAMILY_OF_REVISIONS, familyOf, HEADER_BYTES, recordsIn } from "./blob-file.ts";
 
 /** The port's `scan`, of an engine that reads synchronously. */
 export type Scan = (bucket: Bucket, range: StoredRange) => Iterable<StoredEntry>;

@@ -1,6 +1,6 @@
 import type { IHasher } from "hash-wasm";
-import type { FileWindow } from "./file-window.js";
-import { type BlockHandle, readIndex, readMetaIndex, unpack } from "./table-index.js";
+import type { FileWindow } from "./file-window.ts";
+import { type BlockHandle, readIndex, readMetaIndex, unpack } from "./table-index.ts";
 
 /**
  * The table (SST) format, version 6 and later. Numbers are little-endian. Source: table/format.cc

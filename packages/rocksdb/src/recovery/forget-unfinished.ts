@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { BUCKETS } from "@kvorum/backends/define";
-import { hasData, isThere } from "../format/refuse-partial.js";
+import { hasData, isThere } from "../format/refuse-partial.ts";
 
 /**
  * Lets RocksDB start over if a kill or a full disk interrupted the creation of a store before its

@@ -3,8 +3,8 @@ import { stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "../format/test-files.js";
-import { BEHIND_BYTES, HeldFiles } from "./held-files.js";
+import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "../format/test-files.ts";
+import { BEHIND_BYTES, HeldFiles } from "./held-files.ts";
 
 vi.mock("node:fs/promises", { spy: true });
 

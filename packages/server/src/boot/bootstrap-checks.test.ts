@@ -1,13 +1,13 @@
 import { SimulatedClock } from "@kvorum/base";
 import { describe, expect, test, vi } from "vitest";
-import type { PeerClient, Target } from "../replication/peer/peer-client.js";
-import type { ClusterMember } from "../shared/cluster/cluster-member.js";
-import { memberId } from "../shared/cluster/ids.js";
-import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
-import { checkNotBootstrapped } from "./check-bootstrapped.js";
-import { checkCompatible } from "./check-compatible.js";
-import { findExistingCluster } from "./existing-cluster.js";
-import type { MemberOptions } from "./member-options.js";
+import type { PeerClient, Target } from "../replication/peer/peer-client.ts";
+import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
+import { memberId } from "../shared/cluster/ids.ts";
+import { recordingLogger } from "../shared/observe/testing/recording-logger.ts";
+import { checkNotBootstrapped } from "./check-bootstrapped.ts";
+import { checkCompatible } from "./check-compatible.ts";
+import { findExistingCluster } from "./existing-cluster.ts";
+import type { MemberOptions } from "./member-options.ts";
 
 const TOKEN = "tok";
 const MEMBERS = new Map([

@@ -1,7 +1,7 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import { hasPublished } from "../shared/cluster/cluster-member.js";
-import { memberId } from "../shared/cluster/ids.js";
-import type { MemberOptions } from "./member-options.js";
+import { hasPublished } from "../shared/cluster/cluster-member.ts";
+import { memberId } from "../shared/cluster/ids.ts";
+import type { MemberOptions } from "./member-options.ts";
 
 /** How long another member may take to respond. Source: etcd BootstrapTimeoutEffective. */
 const RESPONSE_TIMEOUT_MS = 1_000;

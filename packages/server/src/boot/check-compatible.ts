@@ -1,9 +1,9 @@
 import { hexId, messageOf, type Timer } from "@kvorum/base";
-import { firstResponse } from "../replication/peer/first-response.js";
-import { peerLimits } from "../replication/peer/limits.js";
-import type { ClusterMember } from "../shared/cluster/cluster-member.js";
-import { etcdVersion } from "../shared/config/version.js";
-import type { MemberOptions } from "./member-options.js";
+import { firstResponse } from "../replication/peer/first-response.ts";
+import { peerLimits } from "../replication/peer/limits.ts";
+import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
+import { etcdVersion } from "../shared/config/version.ts";
+import type { MemberOptions } from "./member-options.ts";
 
 /** The oldest cluster that can be joined. Source: etcd MinClusterVersion. */
 const LOWEST_VERSION = [3, 0] as const;

@@ -6,11 +6,11 @@ import {
   type CorruptionNote,
   readCorruptionNote,
   removeCorruptionNote,
-} from "../data-dir/corruption-note.js";
-import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.js";
-import { StorageError } from "../data-dir/storage-error.js";
-import type { MemberOptions } from "./member-options.js";
-import type { OpenedDisk } from "./open-disk.js";
+} from "../data-dir/corruption-note.ts";
+import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.ts";
+import { StorageError } from "../data-dir/storage-error.ts";
+import type { MemberOptions } from "./member-options.ts";
+import type { OpenedDisk } from "./open-disk.ts";
 
 type Options = Pick<MemberOptions, "fs" | "logger" | "signal">;
 

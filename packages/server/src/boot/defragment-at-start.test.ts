@@ -1,8 +1,8 @@
 import { BackendError } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
-import { defragmentAtStart } from "./defragment-at-start.js";
+import { recordingLogger } from "../shared/observe/testing/recording-logger.ts";
+import { defragmentAtStart } from "./defragment-at-start.ts";
 
 const SIZE_BYTES = 5000;
 const IN_USE_BYTES = 2000;

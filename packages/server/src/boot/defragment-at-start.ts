@@ -1,5 +1,5 @@
 import { type Backend, BackendError } from "@kvorum/backends";
-import type { MemberOptions } from "./member-options.js";
+import type { MemberOptions } from "./member-options.ts";
 
 /**
  * Frees the engine's unused space if there is at least `defragmentAtStartBytes` of it. This runs

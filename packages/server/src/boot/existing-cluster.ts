@@ -1,14 +1,14 @@
 import { type ClusterId, messageOf } from "@kvorum/base";
-import type { RemoteCluster } from "../replication/peer/peer-client.js";
-import { type ClusterMember, hasPublished } from "../shared/cluster/cluster-member.js";
-import type { InitialCluster } from "../shared/config/initial-cluster.js";
-import { type ListenUrl, parseListenUrls } from "../shared/config/listen-url.js";
-import { findUrlMismatch, type NameLookup } from "../shared/discovery/url-mismatch.js";
-import { requestTimeoutMsOf } from "../shared/timing.js";
-import { alreadyBootstrapped } from "./check-bootstrapped.js";
-import { checkCompatible } from "./check-compatible.js";
-import type { MemberOptions } from "./member-options.js";
-import { tooManyLearners } from "./too-many-learners.js";
+import type { RemoteCluster } from "../replication/peer/peer-client.ts";
+import { type ClusterMember, hasPublished } from "../shared/cluster/cluster-member.ts";
+import type { InitialCluster } from "../shared/config/initial-cluster.ts";
+import { type ListenUrl, parseListenUrls } from "../shared/config/listen-url.ts";
+import { findUrlMismatch, type NameLookup } from "../shared/discovery/url-mismatch.ts";
+import { requestTimeoutMsOf } from "../shared/timing.ts";
+import { alreadyBootstrapped } from "./check-bootstrapped.ts";
+import { checkCompatible } from "./check-compatible.ts";
+import type { MemberOptions } from "./member-options.ts";
+import { tooManyLearners } from "./too-many-learners.ts";
 
 /** The cluster that this member was added to, as its other members describe it. */
 export interface ExistingCluster {

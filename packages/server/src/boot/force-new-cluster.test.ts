@@ -9,12 +9,12 @@ import {
   type HardState,
 } from "@kvorum/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { newFileSystem, openWal, START, WAL_DIRECTORY } from "../data-dir/wal/test-support.js";
-import { Wal } from "../data-dir/wal/wal.js";
-import type { LogWrites } from "../replication/consensus/log/log-writes.js";
-import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
-import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
-import { forceNewCluster } from "./force-new-cluster.js";
+import { newFileSystem, openWal, START, WAL_DIRECTORY } from "../data-dir/wal/test-support.ts";
+import { Wal } from "../data-dir/wal/wal.ts";
+import type { LogWrites } from "../replication/consensus/log/log-writes.ts";
+import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.ts";
+import { recordingLogger } from "../shared/observe/testing/recording-logger.ts";
+import { forceNewCluster } from "./force-new-cluster.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 const SELF = 2n;

@@ -9,18 +9,18 @@ import {
   encodeConfChange,
   type HardState,
 } from "@kvorum/raft";
-import type { DataDirPaths } from "../data-dir/data-dir-paths.js";
-import { memberPath } from "../data-dir/data-dir-paths.js";
-import { HistoryBuilder } from "../data-dir/history/history.js";
-import type { Position } from "../data-dir/position.js";
-import { jumpAt } from "../data-dir/revision-jump.js";
-import { StorageError } from "../data-dir/storage-error.js";
-import { FOUNDING_TERM } from "../data-dir/wal/records.js";
-import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.js";
-import { promotionOf } from "../replication/membership/promotion.js";
-import { memberToJson } from "../shared/cluster/cluster-member.js";
-import type { Logger } from "../shared/observe/logger.js";
-import { keepTail } from "./keep-tail.js";
+import type { DataDirPaths } from "../data-dir/data-dir-paths.ts";
+import { memberPath } from "../data-dir/data-dir-paths.ts";
+import { HistoryBuilder } from "../data-dir/history/history.ts";
+import type { Position } from "../data-dir/position.ts";
+import { jumpAt } from "../data-dir/revision-jump.ts";
+import { StorageError } from "../data-dir/storage-error.ts";
+import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
+import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.ts";
+import { promotionOf } from "../replication/membership/promotion.ts";
+import { memberToJson } from "../shared/cluster/cluster-member.ts";
+import type { Logger } from "../shared/observe/logger.ts";
+import { keepTail } from "./keep-tail.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 

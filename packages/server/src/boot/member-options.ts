@@ -1,9 +1,9 @@
 import type { DirectoryLock } from "@kvorum/backends";
-import type { ApiOptions } from "../api/rpc/api-options.js";
-import type { EmptyMember } from "../replication/peer/http/handlers/join-handlers.js";
-import type { AutoCompaction } from "../shared/config/config.js";
-import type { InitialCluster } from "../shared/config/initial-cluster.js";
-import type { NameLookup } from "../shared/discovery/url-mismatch.js";
+import type { ApiOptions } from "../api/rpc/api-options.ts";
+import type { EmptyMember } from "../replication/peer/http/handlers/join-handlers.ts";
+import type { AutoCompaction } from "../shared/config/config.ts";
+import type { InitialCluster } from "../shared/config/initial-cluster.ts";
+import type { NameLookup } from "../shared/discovery/url-mismatch.ts";
 
 /**
  * A member's start options. Each lower layer declares those that it reads: `StoreSettings`,

@@ -2,17 +2,17 @@
 // the WAL, judge, act.
 import { type Backend, COMPRESSED_FORMAT_VERSION, loadZstd } from "@kvorum/backends";
 import { hexId, type LogIndex, utf8, withoutRemedy } from "@kvorum/base";
-import { readCorruptionNote } from "../data-dir/corruption-note.js";
-import { type DataDir, openDataDir } from "../data-dir/data-dir.js";
-import { storedEngineOf } from "../data-dir/engine-file.js";
-import { judge, refuseLostWal, type Verdict } from "../data-dir/judge/judge.js";
-import { summarizeWal, type WalSummary } from "../data-dir/judge/wal-summary.js";
-import { keepOldStore, oldStorePath } from "../data-dir/old-stores.js";
-import { type Position, readPosition } from "../data-dir/position.js";
-import { removeStore } from "../data-dir/remove-store.js";
-import { StorageError } from "../data-dir/storage-error.js";
-import { filesOfStore, refuseUnnamedStore } from "../data-dir/unnamed-stores.js";
-import { secureLog } from "../data-dir/wal/secure-log.js";
+import { readCorruptionNote } from "../data-dir/corruption-note.ts";
+import { type DataDir, openDataDir } from "../data-dir/data-dir.ts";
+import { storedEngineOf } from "../data-dir/engine-file.ts";
+import { judge, refuseLostWal, type Verdict } from "../data-dir/judge/judge.ts";
+import { summarizeWal, type WalSummary } from "../data-dir/judge/wal-summary.ts";
+import { keepOldStore, oldStorePath } from "../data-dir/old-stores.ts";
+import { type Position, readPosition } from "../data-dir/position.ts";
+import { removeStore } from "../data-dir/remove-store.ts";
+import { StorageError } from "../data-dir/storage-error.ts";
+import { filesOfStore, refuseUnnamedStore } from "../data-dir/unnamed-stores.ts";
+import { secureLog } from "../data-dir/wal/secure-log.ts";
 import {
   createJoiningRaftLog,
   createRaftLog,
@@ -20,8 +20,8 @@ import {
   type LogOptions,
   type OpenedRaftLog,
   openRaftLog,
-} from "../replication/consensus/log/open-raft-log.js";
-import type { ClusterMember } from "../shared/cluster/cluster-member.js";
+} from "../replication/consensus/log/open-raft-log.ts";
+import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
 import {
   type BuiltStore,
   buildFromReceived,
@@ -30,15 +30,15 @@ import {
   removeDatabases,
   removeReceived,
   useReceived,
-} from "../state-machine/store/install-snapshot.js";
-import { checkNotBootstrapped } from "./check-bootstrapped.js";
-import { defragmentAtStart } from "./defragment-at-start.js";
-import { findExistingCluster } from "./existing-cluster.js";
-import { findForceNote, forceNewCluster } from "./force-new-cluster.js";
-import { joinOrFound } from "./join/join-or-found.js";
-import type { MemberOptions } from "./member-options.js";
-import { type FoundStore, readStore, summarizeStore } from "./read-store.js";
-import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.js";
+} from "../state-machine/store/install-snapshot.ts";
+import { checkNotBootstrapped } from "./check-bootstrapped.ts";
+import { defragmentAtStart } from "./defragment-at-start.ts";
+import { findExistingCluster } from "./existing-cluster.ts";
+import { findForceNote, forceNewCluster } from "./force-new-cluster.ts";
+import { joinOrFound } from "./join/join-or-found.ts";
+import type { MemberOptions } from "./member-options.ts";
+import { type FoundStore, readStore, summarizeStore } from "./read-store.ts";
+import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.ts";
 
 /** What a member has on its disk, opened and locked. */
 export interface OpenedDisk {

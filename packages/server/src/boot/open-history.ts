@@ -4,22 +4,22 @@ import { createHash } from "node:crypto";
 import { decodeProposal } from "@kvorum/api";
 import { type LogIndex, type MemberId, messageOf, systemCode, waiterOf } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import { AppliedHistory } from "../data-dir/history/applied-history.js";
+import { AppliedHistory } from "../data-dir/history/applied-history.ts";
 import {
   EMPTY_ORIGIN,
   encodeHistory,
   HistoryBuilder,
   type Origin,
   readStoredHistory,
-} from "../data-dir/history/history.js";
-import { contradiction } from "../data-dir/judge/judge.js";
-import { writeHistoryMark } from "../data-dir/wal/history-mark.js";
-import { FOUNDING_TERM } from "../data-dir/wal/records.js";
-import type { Cluster } from "../shared/cluster/cluster.js";
-import { hasPublished } from "../shared/cluster/cluster-member.js";
-import type { OpenedStore } from "../state-machine/store/open-store.js";
-import type { MemberOptions } from "./member-options.js";
-import type { OpenedDisk } from "./open-disk.js";
+} from "../data-dir/history/history.ts";
+import { contradiction } from "../data-dir/judge/judge.ts";
+import { writeHistoryMark } from "../data-dir/wal/history-mark.ts";
+import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
+import type { Cluster } from "../shared/cluster/cluster.ts";
+import { hasPublished } from "../shared/cluster/cluster-member.ts";
+import type { OpenedStore } from "../state-machine/store/open-store.ts";
+import type { MemberOptions } from "./member-options.ts";
+import type { OpenedDisk } from "./open-disk.ts";
 
 interface Parts {
   readonly options: MemberOptions;

@@ -1,9 +1,9 @@
 import { type Backend, createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import type { MemberOptions } from "./member-options.js";
-import { closeMember, openMember } from "./open-member.js";
-import { bootOptions } from "./testing/boot-options.js";
+import type { MemberOptions } from "./member-options.ts";
+import { closeMember, openMember } from "./open-member.ts";
+import { bootOptions } from "./testing/boot-options.ts";
 
 const user = Buffer.from("a-user");
 

@@ -1,25 +1,25 @@
 // Step 6 of the start (ARCHITECTURE.md): opens the store on the disk that steps 1 to 5 have opened.
 import { HeaderEncoder, type joinpb } from "@kvorum/api";
 import type { LogIndex, MainRevision, MemberId } from "@kvorum/base";
-import type { AppliedHistory } from "../data-dir/history/applied-history.js";
-import { encodeHistory } from "../data-dir/history/history.js";
-import { readJoinNote } from "../data-dir/join-note.js";
-import { type Position, writePosition } from "../data-dir/position.js";
-import { readJumpMark } from "../data-dir/revision-jump.js";
-import { checkBeforeServing } from "../replication/consistency/check-before-serving.js";
-import { Cluster } from "../shared/cluster/cluster.js";
+import type { AppliedHistory } from "../data-dir/history/applied-history.ts";
+import { encodeHistory } from "../data-dir/history/history.ts";
+import { readJoinNote } from "../data-dir/join-note.ts";
+import { type Position, writePosition } from "../data-dir/position.ts";
+import { readJumpMark } from "../data-dir/revision-jump.ts";
+import { checkBeforeServing } from "../replication/consistency/check-before-serving.ts";
+import { Cluster } from "../shared/cluster/cluster.ts";
 import {
   type OpenedStore,
   type OpenStoreOptions,
   openStore,
-} from "../state-machine/store/open-store.js";
-import { SeenCorruption } from "../state-machine/store/seen-corruption.js";
-import { checkSuspectStore, removeUncheckedMark } from "./check-suspect-store.js";
-import { isForcedChange, noteForceFlag } from "./force-new-cluster.js";
-import type { MemberOptions } from "./member-options.js";
-import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.js";
-import { beginHistory, historyOf, publishedIn } from "./open-history.js";
-import { tooManyLearners } from "./too-many-learners.js";
+} from "../state-machine/store/open-store.ts";
+import { SeenCorruption } from "../state-machine/store/seen-corruption.ts";
+import { checkSuspectStore, removeUncheckedMark } from "./check-suspect-store.ts";
+import { isForcedChange, noteForceFlag } from "./force-new-cluster.ts";
+import type { MemberOptions } from "./member-options.ts";
+import { closeDisk, type OpenedDisk, openDisk } from "./open-disk.ts";
+import { beginHistory, historyOf, publishedIn } from "./open-history.ts";
+import { tooManyLearners } from "./too-many-learners.ts";
 
 /** What a member is made of that takes time to open. Its owner closes it with `closeMember`. */
 export interface MemberParts {

@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { type Backend, type Bucket, isEngineName, type View } from "@kvorum/backends";
 import { asBuffer, syncNames } from "@kvorum/base";
 import { checkStore } from "@kvorum/mvcc";
-import { readStoredHistory } from "../data-dir/history/history.js";
-import { EMPTY_STORE, type StoreSummary } from "../data-dir/judge/judge.js";
-import { readPosition } from "../data-dir/position.js";
-import { filesOfStore } from "../data-dir/unnamed-stores.js";
-import { FOUNDING_TERM } from "../data-dir/wal/records.js";
-import type { InstallContext } from "../state-machine/store/install-snapshot.js";
+import { readStoredHistory } from "../data-dir/history/history.ts";
+import { EMPTY_STORE, type StoreSummary } from "../data-dir/judge/judge.ts";
+import { readPosition } from "../data-dir/position.ts";
+import { filesOfStore } from "../data-dir/unnamed-stores.ts";
+import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
+import type { InstallContext } from "../state-machine/store/install-snapshot.ts";
 
 export interface FoundStore {
   readonly summary: StoreSummary;

@@ -2,17 +2,17 @@
 
 import { join } from "node:path";
 import { type FileSystem, messageOf } from "@kvorum/base";
-import type { DataDirPaths } from "../data-dir/data-dir-paths.js";
-import { SNAP_FILES } from "../data-dir/data-dir-paths.js";
+import type { DataDirPaths } from "../data-dir/data-dir-paths.ts";
+import { SNAP_FILES } from "../data-dir/data-dir-paths.ts";
 import {
   indexOfDatabase,
   readReceivedMarks,
   receivedDatabasePath,
   removeMark,
-} from "../data-dir/received-marks.js";
-import { findLeftovers } from "../data-dir/unnamed-stores.js";
-import { readValidSnapshots } from "../data-dir/wal/read-wal.js";
-import type { MemberOptions } from "./member-options.js";
+} from "../data-dir/received-marks.ts";
+import { findLeftovers } from "../data-dir/unnamed-stores.ts";
+import { readValidSnapshots } from "../data-dir/wal/read-wal.ts";
+import type { MemberOptions } from "./member-options.ts";
 
 /** Files of snapshots that were being made when the process ended. */
 export async function removeTemporary(fs: FileSystem, snapDirectory: string): Promise<void> {

@@ -1,4 +1,4 @@
-import type { ClusterMember } from "../shared/cluster/cluster-member.js";
+import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
 
 /**
  * A message with cause and remedy if the cluster has more learners than this member allows; else

@@ -1,5 +1,5 @@
 import { shellWord } from "@kvorum/base";
-import { type DataDirPaths, isWalApart } from "./data-dir-paths.js";
+import { type DataDirPaths, isWalApart } from "./data-dir-paths.ts";
 
 /** The command that salvages a member's data, for a message. */
 export function acceptCommand(paths: DataDirPaths): string {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { decodeConfState } from "./conf-state.js";
-import { MessageWriter } from "./message-writer.js";
+import { decodeConfState } from "./conf-state.ts";
+import { MessageWriter } from "./message-writer.ts";
 
 test("a packed list may have more ids than a call has arguments", () => {
   const bytes = new MessageWriter().uint64(1, 7n).bytes(1, Buffer.alloc(500_000, 1)).finish();

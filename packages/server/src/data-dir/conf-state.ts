@@ -1,6 +1,6 @@
 import { WireReader } from "@kvorum/api";
 import type { ConfState } from "@kvorum/raft";
-import { MessageWriter } from "./message-writer.js";
+import { MessageWriter } from "./message-writer.ts";
 
 /** raftpb.ConfState as gogo writes it: ids unpacked, auto_leave always there. */
 export function encodeConfState(state: ConfState): Buffer {

@@ -4,8 +4,8 @@ import {
   readCorruptionNote,
   removeCorruptionNote,
   writeCorruptionNote,
-} from "./corruption-note.js";
-import { dataDirPaths } from "./data-dir-paths.js";
+} from "./corruption-note.ts";
+import { dataDirPaths } from "./data-dir-paths.ts";
 
 const SEEN = { error: "a wrong checksum", timeMs: 1_000 };
 

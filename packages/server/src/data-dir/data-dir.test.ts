@@ -1,9 +1,9 @@
 import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type DataDir, openDataDir } from "./data-dir.js";
-import { StagedStore } from "./staged-store.js";
-import { readStoredEngine } from "./stored-engine.js";
-import { createWal } from "./wal/test-support.js";
+import { type DataDir, openDataDir } from "./data-dir.ts";
+import { StagedStore } from "./staged-store.ts";
+import { readStoredEngine } from "./stored-engine.ts";
+import { createWal } from "./wal/test-support.ts";
 
 const DATA_DIR = "/data";
 const ENGINE_FILE = "/data/member/engine.json";

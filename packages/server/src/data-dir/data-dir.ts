@@ -2,26 +2,26 @@
 import { dirname, join, normalize } from "node:path";
 import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
 import { type FileSystem, syncNames } from "@kvorum/base";
-import { acceptCommand } from "./accept-command.js";
+import { acceptCommand } from "./accept-command.ts";
 import {
   type DataDirPaths,
   dataDirPaths,
   MEMBER_FILES,
   memberPath,
   pathWithin,
-} from "./data-dir-paths.js";
+} from "./data-dir-paths.ts";
 import {
   type EngineFile,
   readEngineFile,
   type StoredEngine,
   writeEngineFile,
-} from "./engine-file.js";
-import { keepEtcdOut, refuseForeignData } from "./foreign-data.js";
-import { missingEngineFile } from "./missing-engine-file.js";
-import { fromSystemError, StorageError } from "./storage-error.js";
-import { refuseUnfinishedRestore } from "./unfinished-restore.js";
-import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.js";
-import { hasWal } from "./wal/read-wal.js";
+} from "./engine-file.ts";
+import { keepEtcdOut, refuseForeignData } from "./foreign-data.ts";
+import { missingEngineFile } from "./missing-engine-file.ts";
+import { fromSystemError, StorageError } from "./storage-error.ts";
+import { refuseUnfinishedRestore } from "./unfinished-restore.ts";
+import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.ts";
+import { hasWal } from "./wal/read-wal.ts";
 
 /** A data directory in the hands of this process. */
 export interface DataDir extends DataDirPaths {

@@ -8,9 +8,9 @@
 
 import { join } from "node:path";
 import { type FileSystem, systemCode } from "@kvorum/base";
-import type { DataDirPaths } from "./data-dir-paths.js";
-import { memberPath, SNAP_FILES } from "./data-dir-paths.js";
-import { fromSystemError, StorageError } from "./storage-error.js";
+import type { DataDirPaths } from "./data-dir-paths.ts";
+import { memberPath, SNAP_FILES } from "./data-dir-paths.ts";
+import { fromSystemError, StorageError } from "./storage-error.ts";
 
 /**
  * Where etcd keeps its bbolt file, a Kvorum member has a link to a directory with this text. etcd

@@ -1,6 +1,6 @@
-export { engineOf } from "./data-dir.js";
-export { refuseAsSnapshot } from "./foreign-data.js";
-export { checkRestoreOptions, type RestoreOptions } from "./snapshot/restore-options.js";
-export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.js";
-export { StorageError } from "./storage-error.js";
-export { loadStoredEngine, readStoredEngine } from "./stored-engine.js";
+export { engineOf } from "./data-dir.ts";
+export { refuseAsSnapshot } from "./foreign-data.ts";
+export { checkRestoreOptions, type RestoreOptions } from "./snapshot/restore-options.ts";
+export { type RestoreReport, restoreSnapshot } from "./snapshot/restore-snapshot.ts";
+export { StorageError } from "./storage-error.ts";
+export { loadStoredEngine, readStoredEngine } from "./stored-engine.ts";

@@ -1,8 +1,8 @@
 // The note of a member that is joining or founding a cluster with --join; join.proto has its fields.
 import { joinpb } from "@kvorum/api";
 import type { FileSystem } from "@kvorum/base";
-import { type DataDirPaths, memberPath } from "./data-dir-paths.js";
-import { StorageError } from "./storage-error.js";
+import { type DataDirPaths, memberPath } from "./data-dir-paths.ts";
+import { StorageError } from "./storage-error.ts";
 
 interface Location {
   readonly fs: FileSystem;

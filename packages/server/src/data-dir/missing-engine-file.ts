@@ -2,9 +2,9 @@
 // an engine module may name its files like a built-in engine.
 import { engineOfFiles, isEngineName } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
-import { type DataDirPaths, MEMBER_FILES } from "./data-dir-paths.js";
-import { StorageError } from "./storage-error.js";
-import { storesWithFiles } from "./unnamed-stores.js";
+import { type DataDirPaths, MEMBER_FILES } from "./data-dir-paths.ts";
+import { StorageError } from "./storage-error.ts";
+import { storesWithFiles } from "./unnamed-stores.ts";
 
 /**
  * The error for a member that has data, but no engine.json. It has the text to write.

@@ -5,7 +5,7 @@ import {
   writeConfState,
   writePosition,
   writeStorageVersion,
-} from "./position.js";
+} from "./position.ts";
 
 function records() {
   const map = new Map<string, Buffer>();

@@ -1,6 +1,6 @@
 import { FREE_STEP_BYTES, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { purgeOldest } from "./purge.js";
+import { purgeOldest } from "./purge.ts";
 
 const NAMES = ["1.wal", "2.wal", "3.wal", "4.wal"];
 const SIZE_BYTES = 2 * FREE_STEP_BYTES;

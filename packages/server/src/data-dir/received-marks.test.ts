@@ -1,8 +1,8 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { type DataDir, openDataDir } from "./data-dir.js";
-import { storeName } from "./data-dir-paths.js";
-import { markReceived, readReceivedMarks, removeMark } from "./received-marks.js";
+import { type DataDir, openDataDir } from "./data-dir.ts";
+import { storeName } from "./data-dir-paths.ts";
+import { markReceived, readReceivedMarks, removeMark } from "./received-marks.ts";
 
 const NAME = storeName(50, "1");
 const DIRECTORY = `/data/member/${NAME}`;

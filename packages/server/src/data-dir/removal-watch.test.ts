@@ -1,7 +1,7 @@
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
-import { RemovalWatch } from "./removal-watch.js";
+import { recordingLogger } from "../shared/observe/testing/recording-logger.ts";
+import { RemovalWatch } from "./removal-watch.ts";
 
 async function watched() {
   const [fs, clock] = [new MemoryFileSystem(), new SimulatedClock()];

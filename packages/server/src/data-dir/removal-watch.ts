@@ -1,8 +1,8 @@
 import { REPLACE_MEMBER } from "@kvorum/backends";
 import { type Clock, type FileSystem, rethrowInvariant, type Timer } from "@kvorum/base";
-import type { Logger } from "../shared/observe/logger.js";
-import { StorageError } from "./storage-error.js";
-import { hasWal } from "./wal/read-wal.js";
+import type { Logger } from "../shared/observe/logger.ts";
+import { StorageError } from "./storage-error.ts";
+import { hasWal } from "./wal/read-wal.ts";
 
 export interface RemovalWatchOptions {
   readonly fs: FileSystem;

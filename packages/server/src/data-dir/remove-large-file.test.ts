@@ -1,6 +1,6 @@
 import { FREE_STEP_BYTES, MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test, vi } from "vitest";
-import { removeLargeFile } from "./remove-large-file.js";
+import { removeLargeFile } from "./remove-large-file.ts";
 
 const PATH = "/snap/tmp1";
 let fs: MemoryFileSystem;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { expect, onTestFinished, test } from "vitest";
-import { removeStore } from "./remove-store.js";
+import { removeStore } from "./remove-store.ts";
 
 test("the files of an engine go with the checkpoint of their index, and no others", async () => {
   const fs = new MemoryFileSystem();

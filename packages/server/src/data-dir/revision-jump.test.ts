@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { jumpAt, targetOf } from "./revision-jump.js";
+import { jumpAt, targetOf } from "./revision-jump.ts";
 
 const NOW_MS = Date.UTC(2030, 0);
 const HOUR_MS = 3_600_000;

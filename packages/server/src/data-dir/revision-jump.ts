@@ -10,9 +10,9 @@
 import type { raftinternalpb } from "@kvorum/api";
 import { bigintToBytes, type FileSystem, type MainRevision, utf8, utf8Text } from "@kvorum/base";
 import { storedNumber } from "@kvorum/mvcc";
-import { type DataDirPaths, memberPath } from "./data-dir-paths.js";
-import type { Get } from "./position.js";
-import { StorageError } from "./storage-error.js";
+import { type DataDirPaths, memberPath } from "./data-dir-paths.ts";
+import type { Get } from "./position.ts";
+import { StorageError } from "./storage-error.ts";
 
 export type RevisionJump = raftinternalpb.RevisionJump;
 

@@ -1,10 +1,10 @@
 import { createMemoryEngine } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { dataDirPaths } from "./data-dir-paths.js";
-import { readEngineFile } from "./engine-file.js";
-import { readReceivedMarks } from "./received-marks.js";
-import { type LockedDirectory, StagedStore } from "./staged-store.js";
+import { dataDirPaths } from "./data-dir-paths.ts";
+import { readEngineFile } from "./engine-file.ts";
+import { readReceivedMarks } from "./received-marks.ts";
+import { type LockedDirectory, StagedStore } from "./staged-store.ts";
 
 const ENGINE = { engine: "lmdb", version: 1, settings: "" };
 let locked: LockedDirectory;

@@ -1,6 +1,6 @@
 import type { FileSystem } from "@kvorum/base";
-import { type DataDirPaths, dataDirPaths, restoringPath } from "./data-dir-paths.js";
-import { StorageError } from "./storage-error.js";
+import { type DataDirPaths, dataDirPaths, restoringPath } from "./data-dir-paths.ts";
+import { StorageError } from "./storage-error.ts";
 
 /** Cause and remedy, when a restore has begun in the directory and not ended; else undefined. */
 export async function unfinishedRestore(

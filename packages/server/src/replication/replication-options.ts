@@ -1,11 +1,11 @@
 import type { Engine } from "@kvorum/backends";
 import type { Prng } from "@kvorum/base";
-import type { Metrics } from "../shared/observe/metrics.js";
-import type { DialTls } from "../shared/tls/dial-tls.js";
-import type { StoreSettings } from "../state-machine/store/store-settings.js";
-import type { PeerClient } from "./peer/peer-client.js";
-import type { PeerTransport, PeerTransportOptions } from "./peer/peer-transport.js";
-import type { StreamTimeouts } from "./peer/stream/stream-timeouts.js";
+import type { Metrics } from "../shared/observe/metrics.ts";
+import type { DialTls } from "../shared/tls/dial-tls.ts";
+import type { StoreSettings } from "../state-machine/store/store-settings.ts";
+import type { PeerClient } from "./peer/peer-client.ts";
+import type { PeerTransport, PeerTransportOptions } from "./peer/peer-transport.ts";
+import type { StreamTimeouts } from "./peer/stream/stream-timeouts.ts";
 
 /** What a member uses of its transport. Unlike the class, a simulation can implement it. */
 export type MemberTransport = Omit<PeerTransport, "addRemote">;

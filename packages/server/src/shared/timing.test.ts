@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { electionTicksOf, minLeaseTtlSecondsOf, requestTimeoutMsOf } from "./timing.js";
+import { electionTicksOf, minLeaseTtlSecondsOf, requestTimeoutMsOf } from "./timing.ts";
 
 test("etcd's defaults give etcd's periods", () => {
   const timing = { heartbeatIntervalMs: 100, electionTimeoutMs: 1_000 };

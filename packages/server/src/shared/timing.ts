@@ -1,4 +1,4 @@
-import { serverLimits } from "./limits.js";
+import { serverLimits } from "./limits.ts";
 
 /** The two Raft flags from which other intervals are derived. */
 export interface RaftTiming {

@@ -1,6 +1,6 @@
 import { etcdserverpb, limits } from "@kvorum/api";
 import { expect, test } from "vitest";
-import { putCost, Quota, txnCost } from "./quota.js";
+import { putCost, Quota, txnCost } from "./quota.ts";
 
 const { PutRequest, RequestOp, TxnRequest } = etcdserverpb;
 const put = (keyBytes: number, valueBytes: number) =>

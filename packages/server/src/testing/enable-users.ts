@@ -1,8 +1,8 @@
 import { authpb, raftinternalpb } from "@kvorum/api";
-import { recordingLogger } from "../shared/observe/testing/recording-logger.js";
-import { AuthApplier } from "../state-machine/auth/auth-applier.js";
-import { NOBODY } from "../state-machine/auth/auth-info.js";
-import type { AuthStore } from "../state-machine/auth/auth-store.js";
+import { recordingLogger } from "../shared/observe/testing/recording-logger.ts";
+import { AuthApplier } from "../state-machine/auth/auth-applier.ts";
+import { NOBODY } from "../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../state-machine/auth/auth-store.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 

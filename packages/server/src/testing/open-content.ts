@@ -1,13 +1,13 @@
 import { HeaderEncoder } from "@kvorum/api";
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import type { Clock } from "@kvorum/base";
-import type { MemberOptions } from "../boot/member-options.js";
-import { createServerHistograms } from "../shared/observe/server-histograms.js";
+import type { MemberOptions } from "../boot/member-options.ts";
+import { createServerHistograms } from "../shared/observe/server-histograms.ts";
 import {
   type OpenedStore,
   type OpenStoreOptions,
   openStore,
-} from "../state-machine/store/open-store.js";
+} from "../state-machine/store/open-store.ts";
 
 /** A store with all that stands on it, over a memory engine. */
 export async function openContent(clock: Clock, disk = new MemoryDisk()): Promise<OpenedStore> {

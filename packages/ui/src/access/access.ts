@@ -1,8 +1,8 @@
-import { Code, callErrorOf } from "../api/call-error.js";
-import type { Gateway } from "../api/gateway.js";
-import type { Permission } from "../api/messages.js";
-import type { KeyRange } from "../api/store.js";
-import { mergeRanges, rangeOfPermission } from "./permission-range.js";
+import { Code, callErrorOf } from "../api/call-error.ts";
+import type { Gateway } from "../api/gateway.ts";
+import type { Permission } from "../api/messages.ts";
+import type { KeyRange } from "../api/store.ts";
+import { mergeRanges, rangeOfPermission } from "./permission-range.ts";
 
 export interface User {
   readonly name: string;

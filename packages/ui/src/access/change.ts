@@ -1,4 +1,4 @@
-import type { Directory } from "./access.js";
+import type { Directory } from "./access.ts";
 
 /** Changes users or roles and shows the outcome. @returns whether it succeeded */
 export type Change = (path: string, request: object) => Promise<boolean>;

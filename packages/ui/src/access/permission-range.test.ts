@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { bytesToBase64, NO_END } from "../api/bytes.js";
-import { mergeRanges, rangeOfPermission, rangeText } from "./permission-range.js";
+import { bytesToBase64, NO_END } from "../api/bytes.ts";
+import { mergeRanges, rangeOfPermission, rangeText } from "./permission-range.ts";
 
 const permission = (key: string, end = "") =>
   rangeOfPermission({ key: bytesToBase64(key), range_end: bytesToBase64(end) });

@@ -1,7 +1,7 @@
-import { type Bytes, bytesFromBase64, firstKeyFrom, NO_END, prefixEnd } from "../api/bytes.js";
-import { keyText } from "../api/key-text.js";
-import type { Permission } from "../api/messages.js";
-import type { KeyRange } from "../api/store.js";
+import { type Bytes, bytesFromBase64, firstKeyFrom, NO_END, prefixEnd } from "../api/bytes.ts";
+import { keyText } from "../api/key-text.ts";
+import type { Permission } from "../api/messages.ts";
+import type { KeyRange } from "../api/store.ts";
 
 /** The keys that a permission is for; a permission for one key has no end. */
 export function rangeOfPermission({ key, range_end }: Permission): KeyRange {

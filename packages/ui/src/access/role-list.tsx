@@ -1,12 +1,12 @@
 import { useSignal } from "@preact/signals";
-import { bytesToBase64, firstKeyFrom, prefixEnd } from "../api/bytes.js";
-import { bytesOfKeyText } from "../api/key-text.js";
-import type { Permission } from "../api/messages.js";
-import { ConfirmButton } from "../parts/confirm-button.js";
-import { TextField } from "../parts/text-field.js";
-import type { Role } from "./access.js";
-import type { Change, DirectoryProps } from "./change.js";
-import { rangeOfPermission, rangeText } from "./permission-range.js";
+import { bytesToBase64, firstKeyFrom, prefixEnd } from "../api/bytes.ts";
+import { bytesOfKeyText } from "../api/key-text.ts";
+import type { Permission } from "../api/messages.ts";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
+import { TextField } from "../parts/text-field.tsx";
+import type { Role } from "./access.ts";
+import type { Change, DirectoryProps } from "./change.ts";
+import { rangeOfPermission, rangeText } from "./permission-range.ts";
 
 export function RoleList({ directory, change }: DirectoryProps) {
   const { roles, isWhole } = directory;

@@ -1,11 +1,11 @@
 import { useSignal } from "@preact/signals";
 import type { RefObject } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import { nameText } from "../api/key-text.js";
-import { restoreFocus } from "../browser/focus.js";
-import { Failure } from "../parts/failure.js";
-import { useShell } from "../shell.js";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import { nameText } from "../api/key-text.ts";
+import { restoreFocus } from "../browser/focus.ts";
+import { Failure } from "../parts/failure.tsx";
+import { useShell } from "../shell.ts";
 
 /**
  * Prompts for a sign-in when a call needs a user. If the session's own user signs in again, the

@@ -1,6 +1,6 @@
-import { EditLink } from "../keys/unsaved.js";
-import { useDismissal } from "../keys/use-dismissal.js";
-import { useShell } from "../shell.js";
+import { EditLink } from "../keys/unsaved.tsx";
+import { useDismissal } from "../keys/use-dismissal.ts";
+import { useShell } from "../shell.ts";
 
 /** Asks before a sign-out discards unsaved edits or interrupts a revert. */
 export function SignOutQuestion({ onCancel }: { readonly onCancel: () => void }) {

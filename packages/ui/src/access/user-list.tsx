@@ -1,8 +1,8 @@
 import { type Signal, useSignal } from "@preact/signals";
-import { ConfirmButton } from "../parts/confirm-button.js";
-import { TextField } from "../parts/text-field.js";
-import type { User } from "./access.js";
-import type { Change, DirectoryProps } from "./change.js";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
+import { TextField } from "../parts/text-field.tsx";
+import type { User } from "./access.ts";
+import type { Change, DirectoryProps } from "./change.ts";
 
 export function UserList({ directory, change }: DirectoryProps) {
   const { users, isWhole } = directory;

@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import { useCallback } from "preact/hooks";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import { ConfirmButton } from "../parts/confirm-button.js";
-import { Failure } from "../parts/failure.js";
-import { ReadAt } from "../parts/read-at.js";
-import { useResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import type { Change } from "./change.js";
-import { RoleList } from "./role-list.js";
-import { UserList } from "./user-list.js";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { ReadAt } from "../parts/read-at.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import type { Change } from "./change.ts";
+import { RoleList } from "./role-list.tsx";
+import { UserList } from "./user-list.tsx";
 
 /** Users and permissions: root can manage them, and others can view them. */
 export function UsersScreen() {

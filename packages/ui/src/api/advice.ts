@@ -1,4 +1,4 @@
-import { type CallError, Code } from "./call-error.js";
+import { type CallError, Code } from "./call-error.ts";
 
 export interface Advice {
   /** What happened, in a sentence. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { bytesFromBase64, bytesOfText, bytesToBase64, NO_END, prefixEnd, textOf } from "./bytes.js";
+import { bytesFromBase64, bytesOfText, bytesToBase64, NO_END, prefixEnd, textOf } from "./bytes.ts";
 
 test("the range of a prefix ends behind all that begin with it", () => {
   expect(prefixEnd("/a/")).toBe("/a0");

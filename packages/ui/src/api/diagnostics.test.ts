@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { CallError, Code } from "./call-error.js";
-import { Diagnostics } from "./diagnostics.js";
-import type { CallOptions } from "./gateway.js";
+import { CallError, Code } from "./call-error.ts";
+import { Diagnostics } from "./diagnostics.ts";
+import type { CallOptions } from "./gateway.ts";
 
 test("behind kvorumctl, calls stay with one member of Kvorum until it is gone", async () => {
   const found = ["1", "2"];

@@ -1,8 +1,8 @@
-import type { DiagnosticsResponse, HostResponse } from "../host-api.js";
-import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.js";
-import { CallError, Code, callErrorOf } from "./call-error.js";
-import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "./gateway.js";
-import type { Header } from "./messages.js";
+import type { DiagnosticsResponse, HostResponse } from "../host-api.ts";
+import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.ts";
+import { CallError, Code, callErrorOf } from "./call-error.ts";
+import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "./gateway.ts";
+import type { Header } from "./messages.ts";
 
 /** The keys under a prefix, or one key. */
 export interface PrefixUsage {

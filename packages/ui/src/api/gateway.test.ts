@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { Gateway, TIMEOUT_MS } from "./gateway.js";
-import { SeenHistory } from "./seen-history.js";
-import { Session } from "./session.js";
-import { UserActivity } from "./user-activity.js";
+import { Gateway, TIMEOUT_MS } from "./gateway.ts";
+import { SeenHistory } from "./seen-history.ts";
+import { Session } from "./session.ts";
+import { UserActivity } from "./user-activity.ts";
 
 interface FakeResponse {
   readonly status?: number;

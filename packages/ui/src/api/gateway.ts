@@ -1,10 +1,10 @@
 import type { Clock } from "@kvorum/base";
-import { CallError, Code, callErrorOf } from "./call-error.js";
-import { readJsonLines } from "./json-lines.js";
-import type { RangeResponse, TxnResponse, WatchCreateRequest, WatchResponse } from "./messages.js";
-import { HISTORY_CHANGED, HISTORY_HEADER, type SeenHistory } from "./seen-history.js";
-import type { Session } from "./session.js";
-import type { UserActivity } from "./user-activity.js";
+import { CallError, Code, callErrorOf } from "./call-error.ts";
+import { readJsonLines } from "./json-lines.ts";
+import type { RangeResponse, TxnResponse, WatchCreateRequest, WatchResponse } from "./messages.ts";
+import { HISTORY_CHANGED, HISTORY_HEADER, type SeenHistory } from "./seen-history.ts";
+import type { Session } from "./session.ts";
+import type { UserActivity } from "./user-activity.ts";
 
 export interface CallOptions {
   readonly signal?: AbortSignal;

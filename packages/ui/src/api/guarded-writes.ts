@@ -1,8 +1,8 @@
-import { type Bytes, bytesToBase64 } from "./bytes.js";
-import { Code, callErrorOf } from "./call-error.js";
-import type { Gateway } from "./gateway.js";
-import type { Compare, RangeResponse, RequestOp, TxnResponse } from "./messages.js";
-import { type KeyValue, keyValueOf } from "./store.js";
+import { type Bytes, bytesToBase64 } from "./bytes.ts";
+import { Code, callErrorOf } from "./call-error.ts";
+import type { Gateway } from "./gateway.ts";
+import type { Compare, RangeResponse, RequestOp, TxnResponse } from "./messages.ts";
+import { type KeyValue, keyValueOf } from "./store.ts";
 
 /** The result of a write: done, or rejected because the key has changed since it was read. */
 export type WriteResult =

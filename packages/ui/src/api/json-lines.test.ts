@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readJsonLines } from "./json-lines.js";
+import { readJsonLines } from "./json-lines.ts";
 
 test("a line without an end is given up, with the text that the live view looks for", async () => {
   const spaces = new Uint8Array(1024 ** 2).fill(0x20);

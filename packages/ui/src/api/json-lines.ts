@@ -1,4 +1,4 @@
-import { CallError, Code } from "./call-error.js";
+import { CallError, Code } from "./call-error.ts";
 
 /** A member sends lines of gigabytes, which would exhaust the memory of a browser's tab. */
 const LINE_CHARACTERS_MAX = 128 * 1024 ** 2;

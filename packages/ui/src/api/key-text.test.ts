@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { bytesOfText } from "./bytes.js";
-import { bytesOfKeyText, keyText } from "./key-text.js";
+import { bytesOfText } from "./bytes.ts";
+import { bytesOfKeyText, keyText } from "./key-text.ts";
 
 test("a key reads as its text, and what would not show as bytes", () => {
   expect(keyText(bytesOfText("/größe/☀"))).toBe("/größe/☀");

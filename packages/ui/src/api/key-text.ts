@@ -1,4 +1,4 @@
-import { type Bytes, bytesOfText, textOf } from "./bytes.js";
+import { type Bytes, bytesOfText, textOf } from "./bytes.ts";
 
 /** Characters that are invisible, break the line or change the direction of the following text. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.

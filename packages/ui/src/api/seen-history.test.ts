@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { Gateway } from "./gateway.js";
-import { HISTORY_HEADER, isHistoryChanged, SeenHistory } from "./seen-history.js";
-import { Session } from "./session.js";
-import { UserActivity } from "./user-activity.js";
+import { Gateway } from "./gateway.ts";
+import { HISTORY_HEADER, isHistoryChanged, SeenHistory } from "./seen-history.ts";
+import { Session } from "./session.ts";
+import { UserActivity } from "./user-activity.ts";
 
 afterEach(() => {
   vi.unstubAllGlobals();

@@ -1,5 +1,5 @@
-import type { CallError } from "./call-error.js";
-import type { Header } from "./messages.js";
+import type { CallError } from "./call-error.ts";
+import type { Header } from "./messages.ts";
 
 /** The HTTP header of both directions. The server's `rpc/watch/watch-history.ts` has the protocol. */
 export const HISTORY_HEADER = "Grpc-Metadata-Kvorum-History";

@@ -1,5 +1,5 @@
 import { type Signal, signal } from "@preact/signals";
-import { CallError, Code } from "./call-error.js";
+import { CallError, Code } from "./call-error.ts";
 
 /** Storage that lasts as long as the tab. It never holds a password. */
 export interface TabStorage {

@@ -1,6 +1,6 @@
-import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.js";
-import type { CallOptions, Gateway } from "./gateway.js";
-import type { RangeRequest, RangeResponse, TxnResponse, WireKeyValue } from "./messages.js";
+import { type Bytes, bytesFromBase64, bytesToBase64 } from "./bytes.ts";
+import type { CallOptions, Gateway } from "./gateway.ts";
+import type { RangeRequest, RangeResponse, TxnResponse, WireKeyValue } from "./messages.ts";
 
 /** A version of a key. */
 export interface KeyValue {

@@ -1,4 +1,4 @@
-import { browserClock } from "./browser-clock.js";
+import { browserClock } from "./browser-clock.ts";
 
 /** How long the object URL is kept: the download that the click starts must read it first. */
 const KEPT_MS = 60_000;

@@ -1,4 +1,4 @@
-import type { TabStorage } from "../api/session.js";
+import type { TabStorage } from "../api/session.ts";
 
 /** The tab's session storage; if cookies are blocked, a substitute that lasts until a reload. */
 export function tabStorage(): TabStorage {

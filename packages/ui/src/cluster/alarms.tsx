@@ -1,7 +1,7 @@
-import { nameText } from "../api/key-text.js";
-import type { RaisedAlarm, SummaryResponse } from "../host-api.js";
-import { idText } from "../parts/number-text.js";
-import { fragmentOfPlace } from "../place.js";
+import { nameText } from "../api/key-text.ts";
+import type { RaisedAlarm, SummaryResponse } from "../host-api.ts";
+import { idText } from "../parts/number-text.ts";
+import { fragmentOfPlace } from "../place.ts";
 
 /** The raised alarms, above a view: one line for each kind. */
 export function AlarmBanner({ alarms }: Pick<SummaryResponse, "alarms">) {

@@ -1,14 +1,14 @@
 import { useCallback } from "preact/hooks";
-import type { MemberReport, MembersResponse, RaisedAlarm } from "../host-api.js";
-import { Failure } from "../parts/failure.js";
-import { integerText, secondsText } from "../parts/number-text.js";
-import { OldMark } from "../parts/read-at.js";
-import { usePolledResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import { memberText } from "./alarms.js";
-import { Compaction } from "./compaction.js";
-import { MemberCard } from "./member-card.js";
-import { Plots } from "./plots.js";
+import type { MemberReport, MembersResponse, RaisedAlarm } from "../host-api.ts";
+import { Failure } from "../parts/failure.tsx";
+import { integerText, secondsText } from "../parts/number-text.ts";
+import { OldMark } from "../parts/read-at.tsx";
+import { usePolledResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import { memberText } from "./alarms.tsx";
+import { Compaction } from "./compaction.tsx";
+import { MemberCard } from "./member-card.tsx";
+import { Plots } from "./plots.tsx";
 
 const EVERY_MS = 2_000;
 

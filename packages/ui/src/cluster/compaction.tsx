@@ -1,13 +1,13 @@
 import { useSignal } from "@preact/signals";
-import { bytesToBase64 } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import { LONG_TIMEOUT_MS } from "../api/gateway.js";
-import type { RangeResponse } from "../api/messages.js";
-import { ConfirmButton } from "../parts/confirm-button.js";
-import { Failure } from "../parts/failure.js";
-import { integerText, parseInteger } from "../parts/number-text.js";
-import { IntegerField } from "../parts/text-field.js";
-import { useShell } from "../shell.js";
+import { bytesToBase64 } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import { LONG_TIMEOUT_MS } from "../api/gateway.ts";
+import type { RangeResponse } from "../api/messages.ts";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { integerText, parseInteger } from "../parts/number-text.ts";
+import { IntegerField } from "../parts/text-field.tsx";
+import { useShell } from "../shell.ts";
 
 /** Compacts old revisions, so that defragmentation can reclaim their space. */
 export function Compaction() {

@@ -1,11 +1,11 @@
-import { UNTRUSTED_CERTIFICATE } from "../api/advice.js";
-import type { DefragmentProgress, MemberReport, MemberStatus, RaisedAlarm } from "../host-api.js";
-import { ConfirmButton } from "../parts/confirm-button.js";
-import { Failure } from "../parts/failure.js";
-import { bytesText, idText, integerText } from "../parts/number-text.js";
-import { Time } from "../parts/time.js";
-import { useShell } from "../shell.js";
-import { LEADS_NOW, type MemberTask } from "./member-tasks.js";
+import { UNTRUSTED_CERTIFICATE } from "../api/advice.ts";
+import type { DefragmentProgress, MemberReport, MemberStatus, RaisedAlarm } from "../host-api.ts";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { bytesText, idText, integerText } from "../parts/number-text.ts";
+import { Time } from "../parts/time.tsx";
+import { useShell } from "../shell.ts";
+import { LEADS_NOW, type MemberTask } from "./member-tasks.ts";
 
 export interface MemberCardProps {
   readonly member: MemberReport;

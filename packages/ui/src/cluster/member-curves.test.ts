@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { Sample } from "../host-api.js";
-import { mergeSamples, plotRows } from "./member-curves.js";
+import type { Sample } from "../host-api.ts";
+import { mergeSamples, plotRows } from "./member-curves.ts";
 
 const sample = (timeMs: number, putsPerSecond = 0): Sample => ({
   timeMs,

@@ -1,4 +1,4 @@
-import type { Sample, SamplesResponse } from "../host-api.js";
+import type { Sample, SamplesResponse } from "../host-api.ts";
 
 export interface MemberCurve {
   readonly id: string;

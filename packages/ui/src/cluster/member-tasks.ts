@@ -1,11 +1,11 @@
 import type { Clock } from "@kvorum/base";
 import { signal } from "@preact/signals";
-import { arrayOfBytes, bytesFromBase64 } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import { type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
-import { saveFile } from "../browser/save-file.js";
-import type { RaisedAlarm } from "../host-api.js";
-import { bytesText, secondsText } from "../parts/number-text.js";
+import { arrayOfBytes, bytesFromBase64 } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import { type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.ts";
+import { saveFile } from "../browser/save-file.ts";
+import type { RaisedAlarm } from "../host-api.ts";
+import { bytesText, secondsText } from "../parts/number-text.ts";
 
 /** A maintenance task on a member: running, done or refused. */
 export interface MemberTask {

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import type { PlotRows } from "./member-curves.js";
+import type { PlotRows } from "./member-curves.ts";
 
 export interface PlotProps {
   readonly rows: PlotRows;

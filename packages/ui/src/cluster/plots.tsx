@@ -1,11 +1,11 @@
 import { useMemo } from "preact/hooks";
-import type { Durations, Sample, SamplesResponse } from "../host-api.js";
-import { bytesText, durationText, rateText } from "../parts/number-text.js";
-import { OldMark } from "../parts/read-at.js";
-import { usePolledResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import { type MemberCurve, mergeSamples, plotRows } from "./member-curves.js";
-import { Plot } from "./plot.js";
+import type { Durations, Sample, SamplesResponse } from "../host-api.ts";
+import { bytesText, durationText, rateText } from "../parts/number-text.ts";
+import { OldMark } from "../parts/read-at.tsx";
+import { usePolledResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import { type MemberCurve, mergeSamples, plotRows } from "./member-curves.ts";
+import { Plot } from "./plot.tsx";
 
 interface Metric {
   readonly title: string;

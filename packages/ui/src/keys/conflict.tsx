@@ -1,8 +1,8 @@
-import type { KeyValue } from "../api/store.js";
-import { idText } from "../parts/number-text.js";
-import { Difference } from "../values/difference.js";
-import type { Draft } from "./draft.js";
-import { keepFocusInPane } from "./keep-focus-in-pane.js";
+import type { KeyValue } from "../api/store.ts";
+import { idText } from "../parts/number-text.ts";
+import { Difference } from "../values/difference.tsx";
+import type { Draft } from "./draft.ts";
+import { keepFocusInPane } from "./keep-focus-in-pane.ts";
 
 export interface ConflictProps {
   readonly draft: Draft;

@@ -1,12 +1,12 @@
 import { useSignal } from "@preact/signals";
-import { failureText } from "../api/advice.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { KeyValue } from "../api/store.js";
-import { Failure } from "../parts/failure.js";
-import { useShell } from "../shell.js";
-import { Difference } from "../values/difference.js";
-import { keepFocusInPane } from "./keep-focus-in-pane.js";
-import { useDismissal } from "./use-dismissal.js";
+import { failureText } from "../api/advice.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import type { KeyValue } from "../api/store.ts";
+import { Failure } from "../parts/failure.tsx";
+import { useShell } from "../shell.ts";
+import { Difference } from "../values/difference.tsx";
+import { keepFocusInPane } from "./keep-focus-in-pane.ts";
+import { useDismissal } from "./use-dismissal.ts";
 
 export interface DeleteKeyProps {
   readonly kv: KeyValue;

@@ -1,14 +1,14 @@
 import { useComputed, useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { Failure } from "../parts/failure.js";
-import { idText, parseInteger } from "../parts/number-text.js";
-import { IntegerField, TextField } from "../parts/text-field.js";
-import { Editor } from "../values/editor.js";
-import { jsonPieces } from "../values/json-pieces.js";
-import { formsOf } from "../values/value-format.js";
-import { Conflict } from "./conflict.js";
-import type { Draft } from "./draft.js";
-import { keepFocusInPane } from "./keep-focus-in-pane.js";
+import { Failure } from "../parts/failure.tsx";
+import { idText, parseInteger } from "../parts/number-text.ts";
+import { IntegerField, TextField } from "../parts/text-field.tsx";
+import { Editor } from "../values/editor.tsx";
+import { jsonPieces } from "../values/json-pieces.ts";
+import { formsOf } from "../values/value-format.ts";
+import { Conflict } from "./conflict.tsx";
+import type { Draft } from "./draft.ts";
+import { keepFocusInPane } from "./keep-focus-in-pane.ts";
 
 export interface DraftFormProps {
   readonly draft: Draft;

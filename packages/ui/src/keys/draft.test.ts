@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { CallError, Code } from "../api/call-error.js";
-import { GuardedWrites } from "../api/guarded-writes.js";
-import type { TxnRequest, TxnResponse, WireKeyValue } from "../api/messages.js";
-import type { KeyValue } from "../api/store.js";
-import { Draft } from "./draft.js";
+import { CallError, Code } from "../api/call-error.ts";
+import { GuardedWrites } from "../api/guarded-writes.ts";
+import type { TxnRequest, TxnResponse, WireKeyValue } from "../api/messages.ts";
+import type { KeyValue } from "../api/store.ts";
+import { Draft } from "./draft.ts";
 
 const seen: KeyValue = {
   key: "k",

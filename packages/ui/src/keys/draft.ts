@@ -1,12 +1,12 @@
 import { computed, signal } from "@preact/signals";
-import { type Bytes, bytesOfText } from "../api/bytes.js";
-import { CallError, Code, callErrorOf, isLeaseNotFound } from "../api/call-error.js";
-import type { GuardedWrites, PutRequest, WriteResult } from "../api/guarded-writes.js";
-import { bytesOfKeyText, keyText } from "../api/key-text.js";
-import type { KeyValue } from "../api/store.js";
-import { parseInteger } from "../parts/number-text.js";
-import { bytesOfHex, textOfValue } from "../values/hex-text.js";
-import { plainTextOf } from "../values/plain-text.js";
+import { type Bytes, bytesOfText } from "../api/bytes.ts";
+import { CallError, Code, callErrorOf, isLeaseNotFound } from "../api/call-error.ts";
+import type { GuardedWrites, PutRequest, WriteResult } from "../api/guarded-writes.ts";
+import { bytesOfKeyText, keyText } from "../api/key-text.ts";
+import type { KeyValue } from "../api/store.ts";
+import { parseInteger } from "../parts/number-text.ts";
+import { bytesOfHex, textOfValue } from "../values/hex-text.ts";
+import { plainTextOf } from "../values/plain-text.ts";
 
 export interface FormerLease {
   /** Decimal digits. */

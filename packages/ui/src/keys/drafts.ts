@@ -1,8 +1,8 @@
 import { computed, signal } from "@preact/signals";
-import type { Bytes } from "../api/bytes.js";
-import type { GuardedWrites } from "../api/guarded-writes.js";
-import type { KeyValue } from "../api/store.js";
-import { Draft, type FormerLease } from "./draft.js";
+import type { Bytes } from "../api/bytes.ts";
+import type { GuardedWrites } from "../api/guarded-writes.ts";
+import type { KeyValue } from "../api/store.ts";
+import { Draft, type FormerLease } from "./draft.ts";
 
 export interface UnsavedEdit {
   /** The key whose pane has the form; undefined for the form of a new key. */

@@ -1,11 +1,11 @@
 import { useSignal } from "@preact/signals";
 import { useCallback, useEffect } from "preact/hooks";
-import type { LeaseTimeToLiveResponse } from "../api/messages.js";
-import type { KeyValue } from "../api/store.js";
-import { KeyLink } from "../parts/key-link.js";
-import { bytesText, idText, integerText, secondsText } from "../parts/number-text.js";
-import { usePolledResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
+import type { LeaseTimeToLiveResponse } from "../api/messages.ts";
+import type { KeyValue } from "../api/store.ts";
+import { KeyLink } from "../parts/key-link.tsx";
+import { bytesText, idText, integerText, secondsText } from "../parts/number-text.ts";
+import { usePolledResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
 
 /** A key's metadata. */
 export function KeyFacts({ kv }: { readonly kv: KeyValue }) {

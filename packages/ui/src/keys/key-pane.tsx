@@ -1,27 +1,27 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChild } from "preact";
 import { useCallback, useEffect, useRef } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import { keyText } from "../api/key-text.js";
-import type { KeyValue } from "../api/store.js";
-import { Choice } from "../parts/choice.js";
-import { Failure } from "../parts/failure.js";
-import { integerText } from "../parts/number-text.js";
-import type { Result } from "../parts/question.js";
-import { ReadAt } from "../parts/read-at.js";
-import { useResponse } from "../parts/use-response.js";
-import { fragmentOfPlace } from "../place.js";
-import { useShell } from "../shell.js";
-import { Difference } from "../values/difference.js";
-import { ValueView } from "../values/value-view.js";
-import { VersionList } from "../versions/version-list.js";
-import { DeleteKey } from "./delete-key.js";
-import type { Draft } from "./draft.js";
-import { DraftForm } from "./draft-form.js";
-import { keepFocusInPane } from "./keep-focus-in-pane.js";
-import { KeyFacts } from "./key-facts.js";
-import { useDismissal } from "./use-dismissal.js";
+import type { Bytes } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import { keyText } from "../api/key-text.ts";
+import type { KeyValue } from "../api/store.ts";
+import { Choice } from "../parts/choice.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { integerText } from "../parts/number-text.ts";
+import type { Result } from "../parts/question.ts";
+import { ReadAt } from "../parts/read-at.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { fragmentOfPlace } from "../place.ts";
+import { useShell } from "../shell.ts";
+import { Difference } from "../values/difference.tsx";
+import { ValueView } from "../values/value-view.tsx";
+import { VersionList } from "../versions/version-list.tsx";
+import { DeleteKey } from "./delete-key.tsx";
+import type { Draft } from "./draft.ts";
+import { DraftForm } from "./draft-form.tsx";
+import { keepFocusInPane } from "./keep-focus-in-pane.ts";
+import { KeyFacts } from "./key-facts.tsx";
+import { useDismissal } from "./use-dismissal.ts";
 
 /** One key: its value, metadata and versions. */
 export function KeyPane({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {

@@ -1,9 +1,9 @@
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
-import type { Bytes } from "../api/bytes.js";
-import { type CallError, Code, callErrorOf } from "../api/call-error.js";
-import { keyText } from "../api/key-text.js";
-import type { KeyRange, Store } from "../api/store.js";
-import { type Entry, folderOf, LevelScan, rangesWithin } from "./level-scan.js";
+import type { Bytes } from "../api/bytes.ts";
+import { type CallError, Code, callErrorOf } from "../api/call-error.ts";
+import { keyText } from "../api/key-text.ts";
+import type { KeyRange, Store } from "../api/store.ts";
+import { type Entry, folderOf, LevelScan, rangesWithin } from "./level-scan.ts";
 
 /** A line of the tree. `id` is unique among the lines. */
 export type Row = {

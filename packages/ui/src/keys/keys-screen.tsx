@@ -1,16 +1,16 @@
 import { useEffect, useRef } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import { isFocusLost } from "../browser/focus.js";
-import { ReadAt } from "../parts/read-at.js";
-import { fragmentOfPlace } from "../place.js";
-import { SearchResults } from "../search/search-results.js";
-import { useShell } from "../shell.js";
-import { DraftForm } from "./draft-form.js";
-import { KeyPane } from "./key-pane.js";
-import type { TreeOptions } from "./key-tree.js";
-import { coversPrefix } from "./level-scan.js";
-import { TreeBar } from "./tree-bar.js";
-import { TreeView, usageOf } from "./tree-view.js";
+import type { Bytes } from "../api/bytes.ts";
+import { isFocusLost } from "../browser/focus.ts";
+import { ReadAt } from "../parts/read-at.tsx";
+import { fragmentOfPlace } from "../place.ts";
+import { SearchResults } from "../search/search-results.tsx";
+import { useShell } from "../shell.ts";
+import { DraftForm } from "./draft-form.tsx";
+import { KeyPane } from "./key-pane.tsx";
+import type { TreeOptions } from "./key-tree.ts";
+import { coversPrefix } from "./level-scan.ts";
+import { TreeBar } from "./tree-bar.tsx";
+import { TreeView, usageOf } from "./tree-view.tsx";
 
 export function KeysScreen() {
   const shell = useShell();

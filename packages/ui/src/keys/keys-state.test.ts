@@ -1,11 +1,11 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { prefixEnd } from "../api/bytes.js";
-import { CallError, Code } from "../api/call-error.js";
-import type { Diagnostics } from "../api/diagnostics.js";
-import type { GuardedWrites } from "../api/guarded-writes.js";
-import type { KeyRange, KeysRequest, KeyValue, Store } from "../api/store.js";
-import { KeysState } from "./keys-state.js";
+import { prefixEnd } from "../api/bytes.ts";
+import { CallError, Code } from "../api/call-error.ts";
+import type { Diagnostics } from "../api/diagnostics.ts";
+import type { GuardedWrites } from "../api/guarded-writes.ts";
+import type { KeyRange, KeysRequest, KeyValue, Store } from "../api/store.ts";
+import { KeysState } from "./keys-state.ts";
 
 type Allowed = string | KeyRange;
 

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type Bytes, NO_END } from "../api/bytes.js";
-import type { KeyRange } from "../api/store.js";
-import { coversPrefix, type Entry, type Level, LevelScan } from "./level-scan.js";
+import { type Bytes, NO_END } from "../api/bytes.ts";
+import type { KeyRange } from "../api/store.ts";
+import { coversPrefix, type Entry, type Level, LevelScan } from "./level-scan.ts";
 
 /** A cluster that has these keys, and what was asked of it. */
 function clusterOf(given: readonly Bytes[]) {

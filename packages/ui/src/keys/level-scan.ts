@@ -1,5 +1,5 @@
-import { type Bytes, firstKeyFrom, NO_END, prefixEnd } from "../api/bytes.js";
-import type { KeyRange, KeysRequest, KeysResponse, KeyValue } from "../api/store.js";
+import { type Bytes, firstKeyFrom, NO_END, prefixEnd } from "../api/bytes.ts";
+import type { KeyRange, KeysRequest, KeysResponse, KeyValue } from "../api/store.ts";
 
 /** All keys under `prefix`, which ends with the separator. */
 export interface Folder {

@@ -1,9 +1,9 @@
 import type { RefObject } from "preact";
-import { keyText } from "../api/key-text.js";
-import { IntegerField } from "../parts/text-field.js";
-import { useShell } from "../shell.js";
-import type { KeysState } from "./keys-state.js";
-import { UNSAVED, UnsavedMark } from "./unsaved.js";
+import { keyText } from "../api/key-text.ts";
+import { IntegerField } from "../parts/text-field.tsx";
+import { useShell } from "../shell.ts";
+import type { KeysState } from "./keys-state.ts";
+import { UNSAVED, UnsavedMark } from "./unsaved.tsx";
 
 const SEPARATORS = ["/", ".", ":", "-", "_", "|"];
 

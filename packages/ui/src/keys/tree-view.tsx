@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import type { PrefixUsage } from "../api/diagnostics.js";
-import { Failure } from "../parts/failure.js";
-import { lineAfterKey } from "../parts/list-keyboard.js";
-import { bytesText, integerText } from "../parts/number-text.js";
-import { useShell } from "../shell.js";
-import type { TreeSizes } from "../usage/tree-sizes.js";
-import { type KeyTree, PAGE_ENTRIES, type Row } from "./key-tree.js";
-import { UNSAVED, UnsavedMark } from "./unsaved.js";
+import type { Bytes } from "../api/bytes.ts";
+import type { PrefixUsage } from "../api/diagnostics.ts";
+import { Failure } from "../parts/failure.tsx";
+import { lineAfterKey } from "../parts/list-keyboard.ts";
+import { bytesText, integerText } from "../parts/number-text.ts";
+import { useShell } from "../shell.ts";
+import type { TreeSizes } from "../usage/tree-sizes.ts";
+import { type KeyTree, PAGE_ENTRIES, type Row } from "./key-tree.ts";
+import { UNSAVED, UnsavedMark } from "./unsaved.tsx";
 
 export interface TreeViewProps {
   readonly tree: KeyTree;

@@ -1,8 +1,8 @@
-import { failureText } from "../api/advice.js";
-import { keyText } from "../api/key-text.js";
-import { KeyLink } from "../parts/key-link.js";
-import { useShell } from "../shell.js";
-import type { UnsavedEdit } from "./drafts.js";
+import { failureText } from "../api/advice.ts";
+import { keyText } from "../api/key-text.ts";
+import { KeyLink } from "../parts/key-link.tsx";
+import { useShell } from "../shell.ts";
+import type { UnsavedEdit } from "./drafts.ts";
 
 /** Reports the saves and deletes that failed, wherever their own form does not. */
 export function FailedWrites() {

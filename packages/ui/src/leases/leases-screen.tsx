@@ -1,16 +1,16 @@
 import { useSignal } from "@preact/signals";
 import { useCallback, useEffect } from "preact/hooks";
-import { bytesOfText } from "../api/bytes.js";
-import { Code } from "../api/call-error.js";
-import { Failure } from "../parts/failure.js";
-import { KeyLink } from "../parts/key-link.js";
-import { countText, idText, integerText, secondsText } from "../parts/number-text.js";
-import { ReadAt } from "../parts/read-at.js";
-import { Table } from "../parts/table.js";
-import { TextField } from "../parts/text-field.js";
-import { useResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import { type Lease, listLeases, parseLeaseId, readLease } from "./leases.js";
+import { bytesOfText } from "../api/bytes.ts";
+import { Code } from "../api/call-error.ts";
+import { Failure } from "../parts/failure.tsx";
+import { KeyLink } from "../parts/key-link.tsx";
+import { countText, idText, integerText, secondsText } from "../parts/number-text.ts";
+import { ReadAt } from "../parts/read-at.tsx";
+import { Table } from "../parts/table.tsx";
+import { TextField } from "../parts/text-field.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import { type Lease, listLeases, parseLeaseId, readLease } from "./leases.ts";
 
 /** Each lease on a page costs a request. */
 const PAGE_LEASES = 50;

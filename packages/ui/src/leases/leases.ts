@@ -1,7 +1,7 @@
-import { type Bytes, bytesFromBase64 } from "../api/bytes.js";
-import { CallError, Code, callErrorOf } from "../api/call-error.js";
-import type { CallOptions, Gateway } from "../api/gateway.js";
-import type { LeaseTimeToLiveResponse } from "../api/messages.js";
+import { type Bytes, bytesFromBase64 } from "../api/bytes.ts";
+import { CallError, Code, callErrorOf } from "../api/call-error.ts";
+import type { CallOptions, Gateway } from "../api/gateway.ts";
+import type { LeaseTimeToLiveResponse } from "../api/messages.ts";
 
 export interface Lease {
   /** Decimal digits. */

@@ -1,18 +1,18 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
-import { keyText } from "../api/key-text.js";
-import { Failure } from "../parts/failure.js";
-import { countText, integerText } from "../parts/number-text.js";
-import { IntegerField, TextField } from "../parts/text-field.js";
-import { Time } from "../parts/time.js";
-import { fragmentOfPlace } from "../place.js";
-import { useShell } from "../shell.js";
-import { Difference } from "../values/difference.js";
-import { previewOf } from "../values/preview.js";
-import type { LiveState, NumberedLine } from "./live-state.js";
-import { Rate, SHOWN_SECONDS } from "./rate.js";
-import { RevisionTimes } from "./revision-times.js";
-import type { ChangeLine } from "./watch-feed.js";
+import { keyText } from "../api/key-text.ts";
+import { Failure } from "../parts/failure.tsx";
+import { countText, integerText } from "../parts/number-text.ts";
+import { IntegerField, TextField } from "../parts/text-field.tsx";
+import { Time } from "../parts/time.tsx";
+import { fragmentOfPlace } from "../place.ts";
+import { useShell } from "../shell.ts";
+import { Difference } from "../values/difference.tsx";
+import { previewOf } from "../values/preview.ts";
+import type { LiveState, NumberedLine } from "./live-state.ts";
+import { Rate, SHOWN_SECONDS } from "./rate.ts";
+import { RevisionTimes } from "./revision-times.ts";
+import type { ChangeLine } from "./watch-feed.ts";
 
 /** Lines that are drawn; a filter finds older ones. */
 const DRAWN_LINES_MAX = 300;

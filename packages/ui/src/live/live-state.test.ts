@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { bytesToBase64 } from "../api/bytes.js";
-import { LiveState } from "./live-state.js";
+import { bytesToBase64 } from "../api/bytes.ts";
+import { LiveState } from "./live-state.ts";
 
 test("of large changes fewer lines are kept, the newest", async () => {
   const clock = new SimulatedClock();

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { computed, signal } from "@preact/signals";
-import { type Bytes, firstKeyFrom, prefixEnd } from "../api/bytes.js";
-import { CallError, Code } from "../api/call-error.js";
-import { bytesOfKeyText, keyText } from "../api/key-text.js";
-import { isHistoryChanged } from "../api/seen-history.js";
-import { parseInteger } from "../parts/number-text.js";
-import { Rate } from "./rate.js";
-import { type FeedLine, WatchFeed, type WatchFeedOptions } from "./watch-feed.js";
+import { type Bytes, firstKeyFrom, prefixEnd } from "../api/bytes.ts";
+import { CallError, Code } from "../api/call-error.ts";
+import { bytesOfKeyText, keyText } from "../api/key-text.ts";
+import { isHistoryChanged } from "../api/seen-history.ts";
+import { parseInteger } from "../parts/number-text.ts";
+import { Rate } from "./rate.ts";
+import { type FeedLine, WatchFeed, type WatchFeedOptions } from "./watch-feed.ts";
 
 /** A line with a stable id. */
 export type NumberedLine = FeedLine & { readonly id: number };

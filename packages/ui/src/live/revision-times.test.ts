@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RevisionTimes } from "./revision-times.js";
+import { RevisionTimes } from "./revision-times.ts";
 
 test("each revision is asked for once, and only those on show are kept", async () => {
   const asked: (readonly number[])[] = [];

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { Diagnostics } from "../api/diagnostics.js";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import type { Diagnostics } from "../api/diagnostics.ts";
 
 /** The times of the revisions on show, as a member of Kvorum has recorded them. */
 export class RevisionTimes {

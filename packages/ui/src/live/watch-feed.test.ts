@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { bytesToBase64, NO_END } from "../api/bytes.js";
-import { CallError, Code } from "../api/call-error.js";
-import type { WatchCreateRequest, WatchResponse } from "../api/messages.js";
-import { type FeedLine, WatchFeed } from "./watch-feed.js";
+import { bytesToBase64, NO_END } from "../api/bytes.ts";
+import { CallError, Code } from "../api/call-error.ts";
+import type { WatchCreateRequest, WatchResponse } from "../api/messages.ts";
+import { type FeedLine, WatchFeed } from "./watch-feed.ts";
 
 const created = (revision: number): WatchResponse => ({
   created: true,

@@ -1,9 +1,9 @@
 import type { Clock } from "@kvorum/base";
-import { type Bytes, bytesToBase64 } from "../api/bytes.js";
-import { type CallError, Code, callErrorOf } from "../api/call-error.js";
-import type { WatchCreateRequest, WatchResponse } from "../api/messages.js";
-import { SeenHistory } from "../api/seen-history.js";
-import { type KeyRange, type KeyValue, keyValueOf } from "../api/store.js";
+import { type Bytes, bytesToBase64 } from "../api/bytes.ts";
+import { type CallError, Code, callErrorOf } from "../api/call-error.ts";
+import type { WatchCreateRequest, WatchResponse } from "../api/messages.ts";
+import { SeenHistory } from "../api/seen-history.ts";
+import { type KeyRange, type KeyValue, keyValueOf } from "../api/store.ts";
 
 export interface ChangeLine {
   readonly kind: "created" | "changed" | "deleted";

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
-import { adviceFor } from "../api/advice.js";
-import type { CallError } from "../api/call-error.js";
+import { adviceFor } from "../api/advice.ts";
+import type { CallError } from "../api/call-error.ts";
 
 /** Shows an error: what happened, what to do, and the cluster's original message for searching. */
 export function Failure(props: {

@@ -1,6 +1,6 @@
-import type { Bytes } from "../api/bytes.js";
-import { keyText } from "../api/key-text.js";
-import { fragmentOfPlace, type ScreenName } from "../place.js";
+import type { Bytes } from "../api/bytes.ts";
+import { keyText } from "../api/key-text.ts";
+import { fragmentOfPlace, type ScreenName } from "../place.ts";
 
 /** A key or prefix as a link to a view of it. */
 export function KeyLink({

@@ -8,7 +8,7 @@ import {
   parseInteger,
   rateText,
   secondsText,
-} from "./number-text.js";
+} from "./number-text.ts";
 
 test("figures have the digits that count", () => {
   expect([1, 999, 1_234, 99_960, 2_147_483_648].map(bytesText)).toEqual([

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { CallError, Code } from "../api/call-error.js";
-import { Question } from "./question.js";
+import { CallError, Code } from "../api/call-error.ts";
+import { Question } from "./question.ts";
 
 /** A question that was asked twice, and a function that responds to either call. */
 function askedTwice() {

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@kvorum/base";
 import { signal } from "@preact/signals";
-import { type CallError, Code, callErrorOf } from "../api/call-error.js";
+import { type CallError, Code, callErrorOf } from "../api/call-error.ts";
 
 /** A request that may be repeated, and its newest result. */
 export class Question<T> {

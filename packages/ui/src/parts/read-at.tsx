@@ -1,6 +1,6 @@
-import { useShell } from "../shell.js";
-import type { Result } from "./question.js";
-import { Time } from "./time.js";
+import { useShell } from "../shell.ts";
+import type { Result } from "./question.ts";
+import { Time } from "./time.tsx";
 
 type Age = Pick<Result<unknown>, "readAtMs" | "isOld">;
 

@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 import type { Ref } from "preact";
-import { INTEGER_PATTERN } from "./number-text.js";
+import { INTEGER_PATTERN } from "./number-text.ts";
 
 export interface TextFieldProps {
   readonly label: string;

@@ -1,8 +1,8 @@
 import type { ReadonlySignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import { Code } from "../api/call-error.js";
-import { useShell } from "../shell.js";
-import { Question, type Result } from "./question.js";
+import { Code } from "../api/call-error.ts";
+import { useShell } from "../shell.ts";
+import { Question, type Result } from "./question.ts";
 
 /** How long a poll may be overdue. One that has to wait for a frozen member takes up to 6 s. */
 const OVERDUE_MS = 8_000;

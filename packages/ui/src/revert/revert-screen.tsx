@@ -1,17 +1,17 @@
 import { useSignal } from "@preact/signals";
 import { useCallback, useEffect, useRef } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import { keyText } from "../api/key-text.js";
-import { ConfirmButton } from "../parts/confirm-button.js";
-import { Failure } from "../parts/failure.js";
-import { KeyLink } from "../parts/key-link.js";
-import { countText, integerText, secondsText } from "../parts/number-text.js";
-import { TextField } from "../parts/text-field.js";
-import { zonedTimeText, zoneName } from "../parts/time.js";
-import { useResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import { Difference } from "../values/difference.js";
-import type { ListedKey, PlannedStep, WritingStep } from "./revert-state.js";
+import type { Bytes } from "../api/bytes.ts";
+import { keyText } from "../api/key-text.ts";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { KeyLink } from "../parts/key-link.tsx";
+import { countText, integerText, secondsText } from "../parts/number-text.ts";
+import { TextField } from "../parts/text-field.tsx";
+import { zonedTimeText, zoneName } from "../parts/time.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import { Difference } from "../values/difference.tsx";
+import type { ListedKey, PlannedStep, WritingStep } from "./revert-state.ts";
 
 /** Writes a folder's old state as new revisions: the view of `kvorumctl revert --prefix`. */
 export function RevertScreen() {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { bytesToBase64 } from "../api/bytes.js";
-import { CallError, Code } from "../api/call-error.js";
-import type { RangeRequest, TxnRequest } from "../api/messages.js";
-import { parseTarget, RevertState } from "./revert-state.js";
+import { bytesToBase64 } from "../api/bytes.ts";
+import { CallError, Code } from "../api/call-error.ts";
+import type { RangeRequest, TxnRequest } from "../api/messages.ts";
+import { parseTarget, RevertState } from "./revert-state.ts";
 
 /** A store at revision 9 whose only key was deleted after revision 5, and which refuses writes. */
 function setUp() {

@@ -16,15 +16,15 @@ import {
   bytesToBase64,
   firstKeyFrom,
   prefixEnd,
-} from "../api/bytes.js";
-import { CallError, Code, callErrorOf } from "../api/call-error.js";
-import type { Diagnostics, PastTime } from "../api/diagnostics.js";
-import type { Gateway } from "../api/gateway.js";
-import { bytesOfKeyText, keyText } from "../api/key-text.js";
-import type { RangeResponse } from "../api/messages.js";
-import { integerText, parseInteger } from "../parts/number-text.js";
-import { previewOf } from "../values/preview.js";
-import { compactedRevision, revertStore } from "./revert-store.js";
+} from "../api/bytes.ts";
+import { CallError, Code, callErrorOf } from "../api/call-error.ts";
+import type { Diagnostics, PastTime } from "../api/diagnostics.ts";
+import type { Gateway } from "../api/gateway.ts";
+import { bytesOfKeyText, keyText } from "../api/key-text.ts";
+import type { RangeResponse } from "../api/messages.ts";
+import { integerText, parseInteger } from "../parts/number-text.ts";
+import { previewOf } from "../values/preview.ts";
+import { compactedRevision, revertStore } from "./revert-store.ts";
 
 /** Keys that are kept of each list; the counts cover all. */
 const LISTED_KEYS_MAX = 1_000;

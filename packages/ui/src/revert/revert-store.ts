@@ -1,16 +1,16 @@
 import type { RevertStore, RevertWrite, StoredKey } from "@kvorum/base/keyspace";
-import { arrayOfBytes, type Bytes, binaryOf, bytesToBase64 } from "../api/bytes.js";
-import { callErrorOf, isLeaseNotFound } from "../api/call-error.js";
-import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.js";
+import { arrayOfBytes, type Bytes, binaryOf, bytesToBase64 } from "../api/bytes.ts";
+import { callErrorOf, isLeaseNotFound } from "../api/call-error.ts";
+import { type CallOptions, type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.ts";
 import type {
   Compare,
   RangeResponse,
   RequestOp,
   TxnResponse,
   WireKeyValue,
-} from "../api/messages.js";
-import { keyValueOf } from "../api/store.js";
-import { hasLease } from "../leases/leases.js";
+} from "../api/messages.ts";
+import { keyValueOf } from "../api/store.ts";
+import { hasLease } from "../leases/leases.ts";
 
 /**
  * The requests of a revert, over the JSON API. They are all etcd's.

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { NO_END } from "../api/bytes.js";
-import type { KeyRange, KeysRequest, KeyValue } from "../api/store.js";
-import { KeySearch, RUN_KEYS_MAX, RUN_MATCHES_MAX } from "./key-search.js";
+import { NO_END } from "../api/bytes.ts";
+import type { KeyRange, KeysRequest, KeyValue } from "../api/store.ts";
+import { KeySearch, RUN_KEYS_MAX, RUN_MATCHES_MAX } from "./key-search.ts";
 
 const nameOf = (i: number) => `/k/${String(i).padStart(6, "0")}`;
 

@@ -1,8 +1,8 @@
 import { signal } from "@preact/signals";
-import type { Bytes } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { KeyRange, Store } from "../api/store.js";
-import { coversPrefix } from "../keys/level-scan.js";
+import type { Bytes } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import type { KeyRange, Store } from "../api/store.ts";
+import { coversPrefix } from "../keys/level-scan.ts";
 
 /** Names per request. The server counts the rest of the range each time, so pages are large. */
 const PAGE_KEYS = 5_000;

@@ -1,13 +1,13 @@
 import { useSignal } from "@preact/signals";
-import type { Bytes } from "../api/bytes.js";
-import { keyText } from "../api/key-text.js";
-import { UNSAVED, UnsavedMark } from "../keys/unsaved.js";
-import { Failure } from "../parts/failure.js";
-import { lineAfterKey } from "../parts/list-keyboard.js";
-import { countText, integerText } from "../parts/number-text.js";
-import { fragmentOfPlace } from "../place.js";
-import { useShell } from "../shell.js";
-import type { KeySearch } from "./key-search.js";
+import type { Bytes } from "../api/bytes.ts";
+import { keyText } from "../api/key-text.ts";
+import { UNSAVED, UnsavedMark } from "../keys/unsaved.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { lineAfterKey } from "../parts/list-keyboard.ts";
+import { countText, integerText } from "../parts/number-text.ts";
+import { fragmentOfPlace } from "../place.ts";
+import { useShell } from "../shell.ts";
+import type { KeySearch } from "./key-search.ts";
 
 /** The keys that a search has found, in place of the tree, and like it one tab stop. */
 export function SearchResults(props: {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { CallError, Code } from "../api/call-error.js";
-import type { CallOptions } from "../api/gateway.js";
-import { ROWS_MAX, TrafficReader } from "./cluster-traffic.js";
+import { CallError, Code } from "../api/call-error.ts";
+import type { CallOptions } from "../api/gateway.ts";
+import { ROWS_MAX, TrafficReader } from "./cluster-traffic.ts";
 
 function readerOf(outcomes: Record<string, object>) {
   const asked: (string | undefined)[] = [];

@@ -4,9 +4,9 @@ import {
   type TrafficCounts,
   type TrafficRow,
 } from "@kvorum/base/keyspace";
-import { type Bytes, bytesFromBase64 } from "../api/bytes.js";
-import { CallError, Code, callErrorOf } from "../api/call-error.js";
-import type { Gateway } from "../api/gateway.js";
+import { type Bytes, bytesFromBase64 } from "../api/bytes.ts";
+import { CallError, Code, callErrorOf } from "../api/call-error.ts";
+import type { Gateway } from "../api/gateway.ts";
 
 /** The load of a client, method or prefix, summed over the members. */
 export interface Load {

@@ -1,17 +1,17 @@
 import { isRemainder } from "@kvorum/base/keyspace";
 import type { ComponentChildren } from "preact";
 import { useCallback, useMemo } from "preact/hooks";
-import { CallError, Code } from "../api/call-error.js";
-import { nameText } from "../api/key-text.js";
-import { memberText } from "../cluster/alarms.js";
-import { Failure } from "../parts/failure.js";
-import { KeyLink } from "../parts/key-link.js";
-import { bytesText, countText, integerText, rateText } from "../parts/number-text.js";
-import { OldMark } from "../parts/read-at.js";
-import { type Column, Share, Table } from "../parts/table.js";
-import { usePolledResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import { type ClusterTraffic, type Load, TrafficReader } from "./cluster-traffic.js";
+import { CallError, Code } from "../api/call-error.ts";
+import { nameText } from "../api/key-text.ts";
+import { memberText } from "../cluster/alarms.tsx";
+import { Failure } from "../parts/failure.tsx";
+import { KeyLink } from "../parts/key-link.tsx";
+import { bytesText, countText, integerText, rateText } from "../parts/number-text.ts";
+import { OldMark } from "../parts/read-at.tsx";
+import { type Column, Share, Table } from "../parts/table.tsx";
+import { usePolledResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import { type ClusterTraffic, type Load, TrafficReader } from "./cluster-traffic.ts";
 
 const EVERY_MS = 2_000;
 

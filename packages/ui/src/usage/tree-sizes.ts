@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
-import type { Bytes } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { Diagnostics, PrefixUsage } from "../api/diagnostics.js";
+import type { Bytes } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import type { Diagnostics, PrefixUsage } from "../api/diagnostics.ts";
 
 /** In a folder with more entries, only the largest show a size. */
 const ENTRIES_MAX = 1_000;

@@ -1,15 +1,15 @@
 import { useCallback } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import type { PrefixUsage, Usage } from "../api/diagnostics.js";
-import { keyText } from "../api/key-text.js";
-import { Failure } from "../parts/failure.js";
-import { KeyLink } from "../parts/key-link.js";
-import { bytesText, countText, integerText } from "../parts/number-text.js";
-import { ReadAt } from "../parts/read-at.js";
-import { type Column, Share, Table } from "../parts/table.js";
-import { useResponse } from "../parts/use-response.js";
-import { fragmentOfPlace } from "../place.js";
-import { useShell } from "../shell.js";
+import type { Bytes } from "../api/bytes.ts";
+import type { PrefixUsage, Usage } from "../api/diagnostics.ts";
+import { keyText } from "../api/key-text.ts";
+import { Failure } from "../parts/failure.tsx";
+import { KeyLink } from "../parts/key-link.tsx";
+import { bytesText, countText, integerText } from "../parts/number-text.ts";
+import { ReadAt } from "../parts/read-at.tsx";
+import { type Column, Share, Table } from "../parts/table.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { fragmentOfPlace } from "../place.ts";
+import { useShell } from "../shell.ts";
 
 const PREFIXES_MAX = 50;
 const KEYS_MAX = 10;

@@ -1,9 +1,9 @@
 import { useMemo } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import { isKubernetesProtobuf } from "./kubernetes-object.js";
-import { type ChangedLine, lineChanges } from "./line-changes.js";
-import { useKubernetesSchema } from "./use-kubernetes-schema.js";
-import { comparableText } from "./value-format.js";
+import type { Bytes } from "../api/bytes.ts";
+import { isKubernetesProtobuf } from "./kubernetes-object.ts";
+import { type ChangedLine, lineChanges } from "./line-changes.ts";
+import { useKubernetesSchema } from "./use-kubernetes-schema.tsx";
+import { comparableText } from "./value-format.ts";
 
 const SIGNS = { same: " ", added: "+", removed: "−", skipped: "⋯" } as const;
 const SAID = { same: "", added: "added: ", removed: "removed: ", skipped: "" } as const;

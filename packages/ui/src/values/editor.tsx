@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import { Failure } from "../parts/failure.js";
-import type { CodeEditor, CodeEditorOptions } from "./code-editor.js";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import { Failure } from "../parts/failure.tsx";
+import type { CodeEditor, CodeEditorOptions } from "./code-editor.ts";
 
 /** An editor; its code is loaded on first use. `text` is the initial content. */
 export function Editor(props: CodeEditorOptions & { readonly isReadOnly: boolean }) {
@@ -12,7 +12,7 @@ export function Editor(props: CodeEditorOptions & { readonly isReadOnly: boolean
   const first = useRef(props);
   useEffect(() => {
     let isGone = false;
-    import("./code-editor.js").then(
+    import("./code-editor.ts").then(
       ({ mountCodeEditor }) => {
         if (isGone || place.current === null) return;
         editor.value = mountCodeEditor(place.current, first.current);

@@ -1,5 +1,5 @@
-import type { Bytes } from "../api/bytes.js";
-import { plainTextOf } from "./plain-text.js";
+import type { Bytes } from "../api/bytes.ts";
+import { plainTextOf } from "./plain-text.ts";
 
 /** Editable hex, "00 ff 41", with sixteen bytes per line. */
 export function hexOfBytes(bytes: Bytes): string {

@@ -1,5 +1,5 @@
-import { type Bytes, textOf } from "../api/bytes.js";
-import { type ProtobufField, protobufFields } from "./protobuf-fields.js";
+import { type Bytes, textOf } from "../api/bytes.ts";
+import { type ProtobufField, protobufFields } from "./protobuf-fields.ts";
 
 /** The metadata that every Kubernetes object has. */
 export interface KubernetesObject {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { schema } from "../gen/kubernetes-schema.js";
-import { kubernetesObjectOf } from "./kubernetes-object.js";
-import { protobufObjectText } from "./kubernetes-text.js";
-import { comparableText } from "./value-format.js";
+import { schema } from "../gen/kubernetes-schema.ts";
+import { kubernetesObjectOf } from "./kubernetes-object.ts";
+import { protobufObjectText } from "./kubernetes-text.ts";
+import { comparableText } from "./value-format.ts";
 
 /** Encoded by `buf convert` with the generated.proto files of Kubernetes 1.34. */
 const POD = atob(

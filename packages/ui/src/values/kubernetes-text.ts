@@ -1,5 +1,5 @@
-import type { KubernetesObject } from "./kubernetes-object.js";
-import { hexText, type Messages, protobufTree, type TreeNode } from "./protobuf-tree.js";
+import type { KubernetesObject } from "./kubernetes-object.ts";
+import { hexText, type Messages, protobufTree, type TreeNode } from "./protobuf-tree.ts";
 
 /** What scripts/generate-kubernetes.mjs takes from Kubernetes' .proto files. */
 export interface KubernetesSchema {

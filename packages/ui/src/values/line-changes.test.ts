@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { lineChanges } from "./line-changes.js";
+import { lineChanges } from "./line-changes.ts";
 
 const shown = (before: string, after: string, isJson = false) =>
   lineChanges({ text: before, isJson }, { text: after, isJson }).map(

@@ -1,5 +1,5 @@
 import { diffJson, diffLines } from "diff";
-import type { ComparableText } from "./value-format.js";
+import type { ComparableText } from "./value-format.ts";
 
 /** A line of a comparison; "skipped" stands for a number of equal ones. */
 export interface ChangedLine {

@@ -1,4 +1,4 @@
-import { type Bytes, textOf } from "../api/bytes.js";
+import { type Bytes, textOf } from "../api/bytes.ts";
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for.
 const CONTROL = /[\u0000-\u0008\u000b\u000c\u000e-\u001f\u007f]/;

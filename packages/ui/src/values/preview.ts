@@ -1,6 +1,6 @@
-import type { Bytes } from "../api/bytes.js";
-import { isKubernetesProtobuf, kubernetesObjectOf } from "./kubernetes-object.js";
-import { plainTextOf } from "./plain-text.js";
+import type { Bytes } from "../api/bytes.ts";
+import { isKubernetesProtobuf, kubernetesObjectOf } from "./kubernetes-object.ts";
+import { plainTextOf } from "./plain-text.ts";
 
 const PREVIEW_CHARACTERS = 160;
 

@@ -1,4 +1,4 @@
-import type { Bytes } from "../api/bytes.js";
+import type { Bytes } from "../api/bytes.ts";
 
 export interface ProtobufField {
   readonly number: number;

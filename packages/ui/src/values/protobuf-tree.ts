@@ -1,7 +1,7 @@
-import { type Bytes, textOf } from "../api/bytes.js";
-import { hexOfBytes } from "./hex-text.js";
-import { plainTextOf } from "./plain-text.js";
-import { type ProtobufField, protobufFields } from "./protobuf-fields.js";
+import { type Bytes, textOf } from "../api/bytes.ts";
+import { hexOfBytes } from "./hex-text.ts";
+import { plainTextOf } from "./plain-text.ts";
+import { type ProtobufField, protobufFields } from "./protobuf-fields.ts";
 
 /** The fields of each message, by the message's name and the field's number. */
 export type Messages = Readonly<Record<string, Readonly<Record<number, KnownField>>>>;

@@ -1,7 +1,7 @@
 import type { ComponentChild } from "preact";
 import { useCallback } from "preact/hooks";
-import { useResponse } from "../parts/use-response.js";
-import type { KubernetesSchema } from "./kubernetes-text.js";
+import { useResponse } from "../parts/use-response.ts";
+import type { KubernetesSchema } from "./kubernetes-text.ts";
 
 const NO_NAMES: KubernetesSchema = { kinds: {}, messages: {} };
 
@@ -15,7 +15,7 @@ export function useKubernetesSchema({
   readonly isNeeded: boolean;
 }): [KubernetesSchema | undefined, ComponentChild] {
   const load = useCallback(
-    async () => (isNeeded ? (await import("../gen/kubernetes-schema.js")).schema : NO_NAMES),
+    async () => (isNeeded ? (await import("../gen/kubernetes-schema.ts")).schema : NO_NAMES),
     [isNeeded],
   );
   const { value, error } = useResponse(load)[0].value;

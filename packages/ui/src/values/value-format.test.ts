@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { parse } from "yaml";
-import { bytesOfText } from "../api/bytes.js";
-import { comparableText, formsOf } from "./value-format.js";
-import { yamlOf } from "./yaml-text.js";
+import { bytesOfText } from "../api/bytes.ts";
+import { comparableText, formsOf } from "./value-format.ts";
+import { yamlOf } from "./yaml-text.ts";
 
 /** A field with a length, of an encoded message. */
 const field = (number: number, value: string) =>

@@ -1,14 +1,14 @@
-import type { Bytes } from "../api/bytes.js";
-import { hexDump } from "./hex-dump.js";
-import { type JsonPiece, jsonPieces } from "./json-pieces.js";
-import { type KubernetesObject, kubernetesObjectOf } from "./kubernetes-object.js";
+import type { Bytes } from "../api/bytes.ts";
+import { hexDump } from "./hex-dump.ts";
+import { type JsonPiece, jsonPieces } from "./json-pieces.ts";
+import { type KubernetesObject, kubernetesObjectOf } from "./kubernetes-object.ts";
 import {
   jsonObjectText,
   type KubernetesSchema,
   type KubernetesText,
   protobufObjectText,
-} from "./kubernetes-text.js";
-import { plainTextOf } from "./plain-text.js";
+} from "./kubernetes-text.ts";
+import { plainTextOf } from "./plain-text.ts";
 
 /** A display format for a value. */
 export type ValueFormatName = "object" | "json" | "yaml" | "text" | "hex";

@@ -1,16 +1,16 @@
 import { useSignal } from "@preact/signals";
 import { useCallback, useMemo } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import { Choice } from "../parts/choice.js";
-import { useResponse } from "../parts/use-response.js";
-import { hexDump } from "./hex-dump.js";
-import { hexOfBytes } from "./hex-text.js";
-import { type JsonPiece, jsonPieces } from "./json-pieces.js";
-import type { KubernetesObject } from "./kubernetes-object.js";
-import { jsonObjectText, protobufObjectText } from "./kubernetes-text.js";
-import { useKubernetesSchema } from "./use-kubernetes-schema.js";
-import { FORM_LABELS, formsOf, type ValueFormatName, type ValueFormats } from "./value-format.js";
-import { yamlOf } from "./yaml-text.js";
+import type { Bytes } from "../api/bytes.ts";
+import { Choice } from "../parts/choice.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { hexDump } from "./hex-dump.ts";
+import { hexOfBytes } from "./hex-text.ts";
+import { type JsonPiece, jsonPieces } from "./json-pieces.ts";
+import type { KubernetesObject } from "./kubernetes-object.ts";
+import { jsonObjectText, protobufObjectText } from "./kubernetes-text.ts";
+import { useKubernetesSchema } from "./use-kubernetes-schema.tsx";
+import { FORM_LABELS, formsOf, type ValueFormatName, type ValueFormats } from "./value-format.ts";
+import { yamlOf } from "./yaml-text.ts";
 
 /** What is drawn at first; a browser takes long for lines without an end. */
 const SHOWN_CHARACTERS_MAX = 200_000;

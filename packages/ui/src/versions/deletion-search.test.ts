@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import type { WatchResponse } from "../api/messages.js";
-import { DeletionSearch, SILENCE_MS } from "./deletion-search.js";
+import type { WatchResponse } from "../api/messages.ts";
+import { DeletionSearch, SILENCE_MS } from "./deletion-search.ts";
 
 /** Searches a store that is compacted at 50. Like etcd's, its watch stays open after the replay. */
 async function findLast(batches: readonly WatchResponse[]) {

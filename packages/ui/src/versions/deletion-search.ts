@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { type Bytes, bytesToBase64 } from "../api/bytes.js";
-import { CallError, Code } from "../api/call-error.js";
-import type { WatchCreateRequest, WatchResponse } from "../api/messages.js";
-import type { Store } from "../api/store.js";
+import { type Bytes, bytesToBase64 } from "../api/bytes.ts";
+import { CallError, Code } from "../api/call-error.ts";
+import type { WatchCreateRequest, WatchResponse } from "../api/messages.ts";
+import type { Store } from "../api/store.ts";
 
 export interface DeletionSearchOptions {
   readonly key: Bytes;

@@ -1,10 +1,10 @@
 import { signal } from "@preact/signals";
-import { type Bytes, bytesToBase64 } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { Diagnostics } from "../api/diagnostics.js";
-import type { WireKeyValue } from "../api/messages.js";
-import { keyValueOf } from "../api/store.js";
-import { STEP_LINES, type VersionLine, type Versions, type VersionsEnd } from "./versions.js";
+import { type Bytes, bytesToBase64 } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import type { Diagnostics } from "../api/diagnostics.ts";
+import type { WireKeyValue } from "../api/messages.ts";
+import { keyValueOf } from "../api/store.ts";
+import { STEP_LINES, type VersionLine, type Versions, type VersionsEnd } from "./versions.ts";
 
 export interface RecordedVersionsOptions {
   readonly diagnostics: Pick<Diagnostics, "call">;

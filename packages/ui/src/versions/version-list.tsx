@@ -1,17 +1,17 @@
 import { useCallback } from "preact/hooks";
-import type { Bytes } from "../api/bytes.js";
-import type { KeyValue } from "../api/store.js";
-import { Failure } from "../parts/failure.js";
-import { bytesText, integerText } from "../parts/number-text.js";
-import { Time } from "../parts/time.js";
-import { useResponse } from "../parts/use-response.js";
-import { useShell } from "../shell.js";
-import { Difference } from "../values/difference.js";
-import { ValueView } from "../values/value-view.js";
-import { DeletionSearch, type DeletionSearchOptions } from "./deletion-search.js";
-import { RecordedVersions } from "./recorded-versions.js";
-import { VersionWalk } from "./version-walk.js";
-import type { VersionLine, Versions, VersionsEnd } from "./versions.js";
+import type { Bytes } from "../api/bytes.ts";
+import type { KeyValue } from "../api/store.ts";
+import { Failure } from "../parts/failure.tsx";
+import { bytesText, integerText } from "../parts/number-text.ts";
+import { Time } from "../parts/time.tsx";
+import { useResponse } from "../parts/use-response.ts";
+import { useShell } from "../shell.ts";
+import { Difference } from "../values/difference.tsx";
+import { ValueView } from "../values/value-view.tsx";
+import { DeletionSearch, type DeletionSearchOptions } from "./deletion-search.ts";
+import { RecordedVersions } from "./recorded-versions.ts";
+import { VersionWalk } from "./version-walk.ts";
+import type { VersionLine, Versions, VersionsEnd } from "./versions.ts";
 
 export interface VersionListProps {
   readonly name: Bytes;

@@ -1,11 +1,11 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { bytesToBase64 } from "../api/bytes.js";
-import { CallError, Code } from "../api/call-error.js";
-import type { WatchCreateRequest, WatchResponse } from "../api/messages.js";
-import type { KeyValue } from "../api/store.js";
-import { DeletionSearch } from "./deletion-search.js";
-import { VersionWalk } from "./version-walk.js";
+import { bytesToBase64 } from "../api/bytes.ts";
+import { CallError, Code } from "../api/call-error.ts";
+import type { WatchCreateRequest, WatchResponse } from "../api/messages.ts";
+import type { KeyValue } from "../api/store.ts";
+import { DeletionSearch } from "./deletion-search.ts";
+import { VersionWalk } from "./version-walk.ts";
 
 interface Scenario {
   /** The revisions of each life of the key; one that another follows ends with its deletion. */

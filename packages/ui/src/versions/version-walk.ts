@@ -1,9 +1,9 @@
 import { signal } from "@preact/signals";
-import type { Bytes } from "../api/bytes.js";
-import { type CallError, callErrorOf } from "../api/call-error.js";
-import type { KeyValue, Store } from "../api/store.js";
-import type { DeletionSearch } from "./deletion-search.js";
-import { STEP_LINES, type VersionLine, type Versions, type VersionsEnd } from "./versions.js";
+import type { Bytes } from "../api/bytes.ts";
+import { type CallError, callErrorOf } from "../api/call-error.ts";
+import type { KeyValue, Store } from "../api/store.ts";
+import type { DeletionSearch } from "./deletion-search.ts";
+import { STEP_LINES, type VersionLine, type Versions, type VersionsEnd } from "./versions.ts";
 
 export interface VersionWalkOptions {
   readonly store: Pick<Store, "get">;

@@ -1,6 +1,6 @@
 import type { ReadonlySignal } from "@preact/signals";
-import type { CallError } from "../api/call-error.js";
-import type { KeyValue } from "../api/store.js";
+import type { CallError } from "../api/call-error.ts";
+import type { KeyValue } from "../api/store.ts";
 
 /** A key's versions and deletions, newest first, read in steps. */
 export interface Versions {

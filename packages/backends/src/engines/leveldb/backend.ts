@@ -1,6 +1,6 @@
 import { asBuffer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { CommitInParts, DeletedRecords, FastBackend } from "../../port/fast-paths.js";
+import type { CommitInParts, DeletedRecords, FastBackend } from "../../port/fast-paths.ts";
 import type {
   BackendStat,
   Bucket,
@@ -9,41 +9,41 @@ import type {
   Op,
   OpenOptions,
   View,
-} from "../../port/port.js";
-import { unseal } from "../../shared/checksum/record-checksum.js";
-import { checkOps } from "../../shared/commit/check-ops.js";
-import { commitInParts } from "../../shared/commit/commit-in-parts.js";
-import { CommitThread } from "../../shared/commit/commit-thread.js";
-import { type AnyOps, totalsOf } from "../../shared/commit/packed-ops.js";
-import type { ValueEncoding } from "../../shared/compression/value-encoding.js";
-import { toBackendError } from "../../shared/errors/backend-errors.js";
-import { receivedError } from "../../shared/errors/sent-error.js";
-import { warnOfUnusedSpace } from "../../shared/errors/unused-space.js";
-import { EstimatedSize, filesBytes } from "../../shared/lifecycle/estimated-size.js";
-import { Lifecycle } from "../../shared/lifecycle/lifecycle.js";
-import { ColdReads } from "../../shared/prefetch/cold-reads.js";
-import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
-import { ScanThread } from "../../shared/scan/scan-thread.js";
-import type { VerifyMessage } from "../../shared/scan/serve-verification.js";
-import { ThreadView } from "../../shared/scan/thread-view.js";
-import { EngineThread } from "../../shared/thread/engine-thread.js";
-import { type DefragmentHost, defragment, reclaim } from "./defragment.js";
-import { BlockHints } from "./format/block-hints.js";
-import { BlockIndexes } from "./format/block-indexes.js";
-import { Manifest } from "./format/manifest.js";
-import { withBuffers } from "./format/version-edit.js";
-import { KeyScratch, rangeOfKey } from "./key-codec.js";
+} from "../../port/port.ts";
+import { unseal } from "../../shared/checksum/record-checksum.ts";
+import { checkOps } from "../../shared/commit/check-ops.ts";
+import { commitInParts } from "../../shared/commit/commit-in-parts.ts";
+import { CommitThread } from "../../shared/commit/commit-thread.ts";
+import { type AnyOps, totalsOf } from "../../shared/commit/packed-ops.ts";
+import type { ValueEncoding } from "../../shared/compression/value-encoding.ts";
+import { toBackendError } from "../../shared/errors/backend-errors.ts";
+import { receivedError } from "../../shared/errors/sent-error.ts";
+import { warnOfUnusedSpace } from "../../shared/errors/unused-space.ts";
+import { EstimatedSize, filesBytes } from "../../shared/lifecycle/estimated-size.ts";
+import { Lifecycle } from "../../shared/lifecycle/lifecycle.ts";
+import { ColdReads } from "../../shared/prefetch/cold-reads.ts";
+import { ReadAhead } from "../../shared/prefetch/read-ahead.ts";
+import { ScanThread } from "../../shared/scan/scan-thread.ts";
+import type { VerifyMessage } from "../../shared/scan/serve-verification.ts";
+import { ThreadView } from "../../shared/scan/thread-view.ts";
+import { EngineThread } from "../../shared/thread/engine-thread.ts";
+import { type DefragmentHost, defragment, reclaim } from "./defragment.ts";
+import { BlockHints } from "./format/block-hints.ts";
+import { BlockIndexes } from "./format/block-indexes.ts";
+import { Manifest } from "./format/manifest.ts";
+import { withBuffers } from "./format/version-edit.ts";
+import { KeyScratch, rangeOfKey } from "./key-codec.ts";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_DELETED_BYTES,
   LEVELDB_RECLAIM_BYTES_MIN,
   LEVELDB_RECLAIM_PARTS,
   LEVELDB_VIEWS_WAIT_MS,
-} from "./limits.js";
-import type { LeveldbStore } from "./open-store.js";
-import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./recovery/table-links.js";
-import { UnverifiedTables } from "./recovery/unverified-tables.js";
-import type { Results, StoreThreadData, Work } from "./thread/messages.js";
+} from "./limits.ts";
+import type { LeveldbStore } from "./open-store.ts";
+import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./recovery/table-links.ts";
+import { UnverifiedTables } from "./recovery/unverified-tables.ts";
+import type { Results, StoreThreadData, Work } from "./thread/messages.ts";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,

@@ -1,3 +1,3 @@
-import { testByLibrary } from "../../testing/test-by-library.js";
+import { testByLibrary } from "../../testing/test-by-library.ts";
 
 testByLibrary("leveldb");

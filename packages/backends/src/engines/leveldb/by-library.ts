@@ -1,9 +1,9 @@
-import { defineEngine } from "../../define/define-engine.js";
-import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../../shared/limits.js";
-import { FIRST_KEY, LAST_KEY, storedKey, storedRange } from "./key-codec.js";
-import { LogNames } from "./log-names.js";
-import { openStore } from "./open-store.js";
-import { SETTINGS } from "./settings.js";
+import { defineEngine } from "../../define/define-engine.ts";
+import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../../shared/limits.ts";
+import { FIRST_KEY, LAST_KEY, storedKey, storedRange } from "./key-codec.ts";
+import { LogNames } from "./log-names.ts";
+import { openStore } from "./open-store.ts";
+import { SETTINGS } from "./settings.ts";
 
 /**
  * The engine behind `reader=library`: the same stores, accessed only through LevelDB's API. An

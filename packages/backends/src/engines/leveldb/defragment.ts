@@ -1,11 +1,11 @@
-import type { DefragmentProgress } from "../../port/port.js";
-import type { Defragmentation } from "../../shared/lifecycle/defragmentation.js";
-import { STEP_FREE_SPACE_FACTOR, UNUSED_SHARE_MAX } from "../../shared/limits.js";
-import { checkFreeSpace } from "../../shared/os/check-free-space.js";
-import type { Backlog } from "./format/backlog.js";
-import type { StoredRange } from "./format/record-cursor.js";
-import type { LiveFiles } from "./format/version-edit.js";
-import { FIRST_KEY, LAST_KEY } from "./key-codec.js";
+import type { DefragmentProgress } from "../../port/port.ts";
+import type { Defragmentation } from "../../shared/lifecycle/defragmentation.ts";
+import { STEP_FREE_SPACE_FACTOR, UNUSED_SHARE_MAX } from "../../shared/limits.ts";
+import { checkFreeSpace } from "../../shared/os/check-free-space.ts";
+import type { Backlog } from "./format/backlog.ts";
+import type { StoredRange } from "./format/record-cursor.ts";
+import type { LiveFiles } from "./format/version-edit.ts";
+import { FIRST_KEY, LAST_KEY } from "./key-codec.ts";
 import {
   LEVELDB_BACKLOG_POLL_MS,
   LEVELDB_BACKLOG_WAIT_MS,
@@ -14,8 +14,8 @@ import {
   LEVELDB_QUICK_LOOK,
   LEVELDB_RECLAIM_PART_BYTES,
   LEVELDB_URGENT_RECLAIM,
-} from "./limits.js";
-import type { LeveldbStore } from "./open-store.js";
+} from "./limits.ts";
+import type { LeveldbStore } from "./open-store.ts";
 
 export interface DefragmentHost {
   readonly store: LeveldbStore;

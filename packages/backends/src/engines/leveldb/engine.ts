@@ -1,34 +1,34 @@
-import type { FastEngine } from "../../port/fast-paths.js";
-import type { Backend, OpenOptions } from "../../port/port.js";
-import { ownEngine } from "../../port/port-only.js";
-import { formatOf, type ValueEncoding } from "../../shared/compression/value-encoding.js";
-import { toBackendError } from "../../shared/errors/backend-errors.js";
-import { warnOfUnusedSpace } from "../../shared/errors/unused-space.js";
-import { prepareDirectory, syncDirectory } from "../../shared/os/directory.js";
-import { openWithReader, type Readers } from "../../shared/settings/reader.js";
-import { CAPABILITIES, LeveldbBackend } from "./backend.js";
-import { readLiveFiles } from "./format/read-live-files.js";
-import { openRemains } from "./format/remains.js";
-import { type ReadLog, verifyLogs } from "./format/verify-logs.js";
-import { LEVELDB_FILL_BUFFER_BYTES } from "./limits.js";
-import { type LeveldbStore, openStore } from "./open-store.js";
-import { joinVersions } from "./recovery/join-versions.js";
-import { redoLogs } from "./recovery/redo-logs.js";
-import { repairManifest } from "./recovery/repair-manifest.js";
+import type { FastEngine } from "../../port/fast-paths.ts";
+import type { Backend, OpenOptions } from "../../port/port.ts";
+import { ownEngine } from "../../port/port-only.ts";
+import { formatOf, type ValueEncoding } from "../../shared/compression/value-encoding.ts";
+import { toBackendError } from "../../shared/errors/backend-errors.ts";
+import { warnOfUnusedSpace } from "../../shared/errors/unused-space.ts";
+import { prepareDirectory, syncDirectory } from "../../shared/os/directory.ts";
+import { openWithReader, type Readers } from "../../shared/settings/reader.ts";
+import { CAPABILITIES, LeveldbBackend } from "./backend.ts";
+import { readLiveFiles } from "./format/read-live-files.ts";
+import { openRemains } from "./format/remains.ts";
+import { type ReadLog, verifyLogs } from "./format/verify-logs.ts";
+import { LEVELDB_FILL_BUFFER_BYTES } from "./limits.ts";
+import { type LeveldbStore, openStore } from "./open-store.ts";
+import { joinVersions } from "./recovery/join-versions.ts";
+import { redoLogs } from "./recovery/redo-logs.ts";
+import { repairManifest } from "./recovery/repair-manifest.ts";
 import {
   type LinkedTables,
   linkReplaced,
   oldLinks,
   releaseLinks,
   removeLinks,
-} from "./recovery/table-links.js";
+} from "./recovery/table-links.ts";
 import {
   findMissing,
   refuseUnlisted,
   verifyBeforeOpen,
   verifyLeftOver,
-} from "./recovery/verify-at-open.js";
-import { type LeveldbSettings, settingsOf } from "./settings.js";
+} from "./recovery/verify-at-open.ts";
+import { type LeveldbSettings, settingsOf } from "./settings.ts";
 
 /**
  * LevelDB: a log-structured merge tree with Snappy. The smallest files. This file opens a store;
@@ -40,7 +40,7 @@ function engineWith(given: Readonly<Record<string, string>>): FastEngine {
   const settings = settingsOf(given);
   const readers: Readers = {
     openDirect: (options) => open(options, settings),
-    byLibrary: () => import("./by-library.js"),
+    byLibrary: () => import("./by-library.ts"),
     settings: given,
   };
   return ownEngine<FastEngine>({

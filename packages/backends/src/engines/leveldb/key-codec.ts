@@ -1,5 +1,5 @@
-import type { Bucket, ScanRange } from "../../port/port.js";
-import { BUCKET_IDS } from "../../shared/checksum/bucket-id.js";
+import type { Bucket, ScanRange } from "../../port/port.ts";
+import { BUCKET_IDS } from "../../shared/checksum/bucket-id.ts";
 
 /** Every stored key is between the two, because buckets have numbers above 0, and few. */
 export const FIRST_KEY = Buffer.of(0);

@@ -3,9 +3,9 @@ import { open } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { LogNames } from "./log-names.js";
-import { openStore } from "./open-store.js";
-import { settingsOf } from "./settings.js";
+import { LogNames } from "./log-names.ts";
+import { openStore } from "./open-store.ts";
+import { settingsOf } from "./settings.ts";
 
 test("the directory is synced once for each log, before its first write is acknowledged", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-log-names-"));

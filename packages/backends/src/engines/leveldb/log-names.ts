@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { systemCode } from "@kvorum/base";
-import { filesOf } from "../../shared/os/directory.js";
-import { fileNumber } from "./format/manifest.js";
+import { filesOf } from "../../shared/os/directory.ts";
+import { fileNumber } from "./format/manifest.ts";
 
 /**
  * Makes the name of a new log durable before a commit in it is acknowledged. LevelDB starts a log

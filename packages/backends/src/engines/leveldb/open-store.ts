@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
-import { LEVELDB_TABLE_BYTES } from "./limits.js";
-import { type LeveldbSettings, settingsOf } from "./settings.js";
+import { LEVELDB_TABLE_BYTES } from "./limits.ts";
+import { type LeveldbSettings, settingsOf } from "./settings.ts";
 
 export type LeveldbStore = ClassicLevel<Buffer, Buffer>;
 

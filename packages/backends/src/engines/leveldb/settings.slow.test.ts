@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import type { Op } from "../../port/port.js";
-import { loadEngine } from "../load-engine.js";
-import { engine } from "./engine.js";
+import type { Op } from "../../port/port.ts";
+import { loadEngine } from "../load-engine.ts";
+import { engine } from "./engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
 afterAll(() => rmSync(parent, { recursive: true }));

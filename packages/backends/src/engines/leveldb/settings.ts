@@ -1,7 +1,7 @@
-import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.js";
-import { readSettings, type SettingValues } from "../../shared/settings/read-settings.js";
-import { READER_SETTINGS } from "../../shared/settings/reader.js";
-import { requireSizes } from "../../shared/settings/size-bounds.js";
+import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.ts";
+import { readSettings, type SettingValues } from "../../shared/settings/read-settings.ts";
+import { READER_SETTINGS } from "../../shared/settings/reader.ts";
+import { requireSizes } from "../../shared/settings/size-bounds.ts";
 
 export const SETTINGS = {
   /**

@@ -1,4 +1,4 @@
-import type { CommitInParts, FastBackend } from "../../port/fast-paths.js";
+import type { CommitInParts, FastBackend } from "../../port/fast-paths.ts";
 import type {
   BackendStat,
   Bucket,
@@ -7,36 +7,36 @@ import type {
   Op,
   OpenOptions,
   View,
-} from "../../port/port.js";
-import { unseal, unsealCopy } from "../../shared/checksum/record-checksum.js";
-import { checkOps } from "../../shared/commit/check-ops.js";
-import { commitInParts } from "../../shared/commit/commit-in-parts.js";
-import { type AnyOps, totalsOf } from "../../shared/commit/packed-ops.js";
-import type { ValueEncoding } from "../../shared/compression/value-encoding.js";
-import { toBackendError } from "../../shared/errors/backend-errors.js";
-import { warnOfUnusedSpace } from "../../shared/errors/unused-space.js";
-import { IdleCheck } from "../../shared/lifecycle/idle-check.js";
-import { Lifecycle } from "../../shared/lifecycle/lifecycle.js";
-import { FIRST_SCAN_IDLE_CHECK_MS } from "../../shared/limits.js";
-import { explainWrite } from "../../shared/os/write-error.js";
-import { ColdReads } from "../../shared/prefetch/cold-reads.js";
-import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
-import { LazyScanThread } from "../../shared/scan/lazy-scan-thread.js";
-import { ThreadView } from "../../shared/scan/thread-view.js";
-import { Verification } from "../../shared/scan/verification.js";
-import { EngineThread } from "../../shared/thread/engine-thread.js";
-import type { Commits } from "./commit/messages.js";
-import { awaitCommits } from "./commit/start-commits.js";
-import { removeDataInSteps } from "./data-file.js";
-import { type DefragmentHost, defragment } from "./defragment/defragment.js";
-import { type Environment, pinNow, statOf } from "./environment.js";
-import type { ViewParameters } from "./format/file-view.js";
-import { prefetchRecords } from "./format/prefetch-records.js";
-import { RecordFinder } from "./format/record-finder.js";
-import { type Structure, verifyTables } from "./format/verify.js";
-import { isLongKey, splitLong, storedKey } from "./key-codec.js";
-import { LMDB_DELETED_BYTES_MAX } from "./limits.js";
-import type { ScanThreadData } from "./scan/scan-worker.js";
+} from "../../port/port.ts";
+import { unseal, unsealCopy } from "../../shared/checksum/record-checksum.ts";
+import { checkOps } from "../../shared/commit/check-ops.ts";
+import { commitInParts } from "../../shared/commit/commit-in-parts.ts";
+import { type AnyOps, totalsOf } from "../../shared/commit/packed-ops.ts";
+import type { ValueEncoding } from "../../shared/compression/value-encoding.ts";
+import { toBackendError } from "../../shared/errors/backend-errors.ts";
+import { warnOfUnusedSpace } from "../../shared/errors/unused-space.ts";
+import { IdleCheck } from "../../shared/lifecycle/idle-check.ts";
+import { Lifecycle } from "../../shared/lifecycle/lifecycle.ts";
+import { FIRST_SCAN_IDLE_CHECK_MS } from "../../shared/limits.ts";
+import { explainWrite } from "../../shared/os/write-error.ts";
+import { ColdReads } from "../../shared/prefetch/cold-reads.ts";
+import { ReadAhead } from "../../shared/prefetch/read-ahead.ts";
+import { LazyScanThread } from "../../shared/scan/lazy-scan-thread.ts";
+import { ThreadView } from "../../shared/scan/thread-view.ts";
+import { Verification } from "../../shared/scan/verification.ts";
+import { EngineThread } from "../../shared/thread/engine-thread.ts";
+import type { Commits } from "./commit/messages.ts";
+import { awaitCommits } from "./commit/start-commits.ts";
+import { removeDataInSteps } from "./data-file.ts";
+import { type DefragmentHost, defragment } from "./defragment/defragment.ts";
+import { type Environment, pinNow, statOf } from "./environment.ts";
+import type { ViewParameters } from "./format/file-view.ts";
+import { prefetchRecords } from "./format/prefetch-records.ts";
+import { RecordFinder } from "./format/record-finder.ts";
+import { type Structure, verifyTables } from "./format/verify.ts";
+import { isLongKey, splitLong, storedKey } from "./key-codec.ts";
+import { LMDB_DELETED_BYTES_MAX } from "./limits.ts";
+import type { ScanThreadData } from "./scan/scan-worker.ts";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,

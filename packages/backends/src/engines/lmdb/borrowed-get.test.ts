@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { FastBackend } from "../../port/fast-paths.js";
-import { engine } from "./engine.js";
+import type { FastBackend } from "../../port/fast-paths.ts";
+import { engine } from "./engine.ts";
 
 test("a borrowed value is whole, and overwrites no value that was copied", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-borrow-"));

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { testByLibrary } from "../../testing/test-by-library.js";
-import { engine } from "./by-library.js";
+import { testByLibrary } from "../../testing/test-by-library.ts";
+import { engine } from "./by-library.ts";
 
 testByLibrary("lmdb");
 

@@ -1,37 +1,37 @@
 import { existsSync } from "node:fs";
 import { compareBytes } from "@kvorum/base";
 import { open as openFile } from "@kvorum/base/node";
-import { defineEngine } from "../../define/define-engine.js";
-import type { StoredEntry, StoredRange } from "../../define/definition.js";
-import { BackendError, BUCKETS, type Bucket, type Op } from "../../port/port.js";
+import { defineEngine } from "../../define/define-engine.ts";
+import type { StoredEntry, StoredRange } from "../../define/definition.ts";
+import { BackendError, BUCKETS, type Bucket, type Op } from "../../port/port.ts";
 import {
   CHECKSUM_BYTES,
   corruptRecord,
   unseal,
   writeSealed,
-} from "../../shared/checksum/record-checksum.js";
-import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.js";
-import { explainWrite } from "../../shared/os/write-error.js";
-import { yieldToEvents } from "../../shared/scan/scan-batch.js";
-import { startCommits } from "./commit/start-commits.js";
+} from "../../shared/checksum/record-checksum.ts";
+import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.ts";
+import { explainWrite } from "../../shared/os/write-error.ts";
+import { yieldToEvents } from "../../shared/scan/scan-batch.ts";
+import { startCommits } from "./commit/start-commits.ts";
 import {
   copyFile,
   currentDataFile,
   removeData,
   removeOlderData,
   requireSpaceForLock,
-} from "./data-file.js";
-import { openCopy } from "./defragment/defragment.js";
+} from "./data-file.ts";
+import { openCopy } from "./defragment/defragment.ts";
 import {
   type Environment,
   openEnvironment,
   openUnsyncedEnvironment,
   statOf,
-} from "./environment.js";
-import { storedRange } from "./format/file-view.js";
-import { versionOfFile } from "./format/page-format.js";
-import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.js";
-import { LMDB_DELETED_BYTES_MAX } from "./limits.js";
+} from "./environment.ts";
+import { storedRange } from "./format/file-view.ts";
+import { versionOfFile } from "./format/page-format.ts";
+import { headOf, isLongKey, splitLong, storedKey } from "./key-codec.ts";
+import { LMDB_DELETED_BYTES_MAX } from "./limits.ts";
 
 /** The engine behind `reader=library`: the same stores, read and written by LMDB alone. */
 export const engine = defineEngine({

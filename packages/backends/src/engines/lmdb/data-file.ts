@@ -2,10 +2,10 @@ import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { removeInSteps } from "@kvorum/base";
 import { nodeClock, nodeFileSystem, rm, stat } from "@kvorum/base/node";
-import { BackendError } from "../../port/port.js";
-import { missingFile } from "../../shared/errors/missing-file.js";
-import { filesOf, isFull } from "../../shared/os/directory.js";
-import { LMDB_NEW_FILES_BYTES } from "./limits.js";
+import { BackendError } from "../../port/port.ts";
+import { missingFile } from "../../shared/errors/missing-file.ts";
+import { filesOf, isFull } from "../../shared/os/directory.ts";
+import { LMDB_NEW_FILES_BYTES } from "./limits.ts";
 
 /**
  * The data are in `data.<n>.mdb`, and LMDB's lock in `data.<n>.mdb-lock`. A defragmentation writes

@@ -1,3 +1,3 @@
-import { testKit } from "../../testing/test-kit.js";
+import { testKit } from "../../testing/test-kit.ts";
 
 testKit("lmdb");

@@ -1,26 +1,26 @@
-import type { FastEngine, FillingStore } from "../../port/fast-paths.js";
-import type { Backend, OpenOptions } from "../../port/port.js";
-import { UnsyncedStore } from "../../shared/commit/unsynced-store.js";
-import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.js";
-import { toBackendError } from "../../shared/errors/backend-errors.js";
-import { pagedEngine } from "../../shared/lifecycle/paged-engine.js";
-import { prepareDirectory, syncDirectory } from "../../shared/os/directory.js";
-import { explainWrite } from "../../shared/os/write-error.js";
-import { readSettings, type SettingValues } from "../../shared/settings/read-settings.js";
-import { READER_SETTINGS } from "../../shared/settings/reader.js";
-import { CAPABILITIES, LmdbBackend } from "./backend.js";
-import { startCommits } from "./commit/start-commits.js";
+import type { FastEngine, FillingStore } from "../../port/fast-paths.ts";
+import type { Backend, OpenOptions } from "../../port/port.ts";
+import { UnsyncedStore } from "../../shared/commit/unsynced-store.ts";
+import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.ts";
+import { toBackendError } from "../../shared/errors/backend-errors.ts";
+import { pagedEngine } from "../../shared/lifecycle/paged-engine.ts";
+import { prepareDirectory, syncDirectory } from "../../shared/os/directory.ts";
+import { explainWrite } from "../../shared/os/write-error.ts";
+import { readSettings, type SettingValues } from "../../shared/settings/read-settings.ts";
+import { READER_SETTINGS } from "../../shared/settings/reader.ts";
+import { CAPABILITIES, LmdbBackend } from "./backend.ts";
+import { startCommits } from "./commit/start-commits.ts";
 import {
   currentDataFile,
   dataFile,
   newestDataFile,
   removeOlderData,
   requireSpaceForLock,
-} from "./data-file.js";
-import { openEnvironment } from "./environment.js";
-import { remainsOfFile } from "./format/remains.js";
-import { verifyRoots } from "./format/verify.js";
-import { recoverFile } from "./recovery/recover-file.js";
+} from "./data-file.ts";
+import { openEnvironment } from "./environment.ts";
+import { remainsOfFile } from "./format/remains.ts";
+import { verifyRoots } from "./format/verify.ts";
+import { recoverFile } from "./recovery/recover-file.ts";
 
 /**
  * LMDB: a memory-mapped copy-on-write tree. The fastest reads and commits. This file opens a store;
@@ -29,7 +29,7 @@ import { recoverFile } from "./recovery/recover-file.js";
 export const engine: FastEngine = pagedEngine({
   name: "lmdb",
   capabilities: CAPABILITIES,
-  byLibrary: () => import("./by-library.js"),
+  byLibrary: () => import("./by-library.ts"),
   settingsOf: (given) => readSettings({ ...VALUE_SETTINGS, ...READER_SETTINGS }, given),
   open,
   openToFill,

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { open } from "lmdb";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openEnvironment, openUnsyncedEnvironment, statOf } from "./environment.js";
+import { openEnvironment, openUnsyncedEnvironment, statOf } from "./environment.ts";
 
 vi.mock("lmdb", { spy: true });
 

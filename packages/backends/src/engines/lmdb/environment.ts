@@ -1,12 +1,12 @@
 import { type Database, open, type RootDatabase, type Transaction, TransactionFlags } from "lmdb";
-import { type BackendStat, BUCKETS, type Bucket } from "../../port/port.js";
-import { createMappedFile } from "../../shared/os/mapped-file.js";
+import { type BackendStat, BUCKETS, type Bucket } from "../../port/port.ts";
+import { createMappedFile } from "../../shared/os/mapped-file.ts";
 import {
   LMDB_FREE_LIST_ENTRIES_MAX,
   LMDB_LOCK_BYTES,
   LMDB_MAP_BYTES,
   LMDB_READERS_MAX,
-} from "./limits.js";
+} from "./limits.ts";
 
 export type LmdbTable = Database<Buffer, Buffer>;
 

@@ -1,6 +1,6 @@
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { HEAD_BYTES, isLongKey, joinLong, splitLong, storedKey } from "./key-codec.js";
+import { HEAD_BYTES, isLongKey, joinLong, splitLong, storedKey } from "./key-codec.ts";
 
 test("keys up to the length of a head are stored as they are, longer ones under a hash", () => {
   const short = noise(HEAD_BYTES, 1);

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { asBuffer } from "@kvorum/base";
-import { LMDB_INLINE_KEY_BYTES_MAX as INLINE } from "./limits.js";
+import { LMDB_INLINE_KEY_BYTES_MAX as INLINE } from "./limits.ts";
 
 /**
  * LMDB accepts keys of at most 1,978 bytes, but the port allows 32,768. A key longer than 1,024

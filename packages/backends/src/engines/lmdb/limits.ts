@@ -1,4 +1,4 @@
-import { VIEWS_MAX } from "../../shared/limits.js";
+import { VIEWS_MAX } from "../../shared/limits.ts";
 
 /**
  * LMDB stores keys up to this length unchanged, and longer ones under a hash. Source: LMDB's own

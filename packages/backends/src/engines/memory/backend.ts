@@ -8,11 +8,11 @@ import {
   type DefragmentProgress,
   type Op,
   type View,
-} from "../../port/port.js";
-import { checkOps } from "../../shared/commit/check-ops.js";
-import { Health } from "../../shared/lifecycle/health.js";
-import type { MemoryDisk, Volume } from "./disk.js";
-import { MemoryView } from "./view.js";
+} from "../../port/port.ts";
+import { checkOps } from "../../shared/commit/check-ops.ts";
+import { Health } from "../../shared/lifecycle/health.ts";
+import type { MemoryDisk, Volume } from "./disk.ts";
+import { MemoryView } from "./view.ts";
 
 export interface MemoryBackendOptions {
   readonly disk: MemoryDisk;

@@ -1,9 +1,9 @@
 // Only sampled, since it tests the disk of the simulations.
 import { testEngine } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import type { Op } from "../../port/port.js";
-import { MemoryDisk } from "./disk.js";
-import { createMemoryEngine } from "./engine.js";
+import type { Op } from "../../port/port.ts";
+import { MemoryDisk } from "./disk.ts";
+import { createMemoryEngine } from "./engine.ts";
 
 testEngine({ engine: createMemoryEngine({ disk: new MemoryDisk() }), test });
 

@@ -1,5 +1,5 @@
-import { BUCKETS, type Bucket } from "../../port/port.js";
-import { createSortedRecords, type SortedRecords } from "../../shared/scan/sorted-records.js";
+import { BUCKETS, type Bucket } from "../../port/port.ts";
+import { createSortedRecords, type SortedRecords } from "../../shared/scan/sorted-records.ts";
 
 /** Keys as latin1 strings, which compare as their bytes do. */
 export type Records = SortedRecords<Uint8Array>;

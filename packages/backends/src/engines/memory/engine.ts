@@ -1,7 +1,7 @@
-import type { Backend, Capabilities, Engine } from "../../port/port.js";
-import { yieldToEvents } from "../../shared/scan/scan-batch.js";
-import { MemoryBackend } from "./backend.js";
-import { MemoryDisk } from "./disk.js";
+import type { Backend, Capabilities, Engine } from "../../port/port.ts";
+import { yieldToEvents } from "../../shared/scan/scan-batch.ts";
+import { MemoryBackend } from "./backend.ts";
+import { MemoryDisk } from "./disk.ts";
 
 export interface MemoryEngineOptions {
   /** Outlives its stores. Without one, every store starts empty and is lost on close. */

@@ -5,9 +5,9 @@ import {
   type ScanBatch,
   type ScanRange,
   type View,
-} from "../../port/port.js";
-import { ScanBatchBuilder } from "../../shared/scan/scan-batch.js";
-import { freeze, type Volume } from "./disk.js";
+} from "../../port/port.ts";
+import { ScanBatchBuilder } from "../../shared/scan/scan-batch.ts";
+import { freeze, type Volume } from "./disk.ts";
 
 /** What a view needs of its store. */
 export interface MemoryViewHost {

@@ -2,7 +2,7 @@ import { closeSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { asBuffer } from "@kvorum/base";
 import { memoryLimitBytes, nodeClock } from "@kvorum/base/node";
-import type { CommitInParts, FastBackend } from "../../port/fast-paths.js";
+import type { CommitInParts, FastBackend } from "../../port/fast-paths.ts";
 import {
   type BackendStat,
   BUCKETS,
@@ -12,23 +12,23 @@ import {
   type Op,
   type OpenOptions,
   type View,
-} from "../../port/port.js";
-import { corruptRecord, unseal } from "../../shared/checksum/record-checksum.js";
-import { checkOps } from "../../shared/commit/check-ops.js";
-import { commitInParts } from "../../shared/commit/commit-in-parts.js";
-import type { AnyOps } from "../../shared/commit/packed-ops.js";
-import { isSqliteCorrupt, toBackendError } from "../../shared/errors/backend-errors.js";
-import { IdleCheck } from "../../shared/lifecycle/idle-check.js";
-import { Lifecycle } from "../../shared/lifecycle/lifecycle.js";
-import { FIRST_SCAN_IDLE_CHECK_MS } from "../../shared/limits.js";
-import { ColdReads } from "../../shared/prefetch/cold-reads.js";
-import { ReadAhead } from "../../shared/prefetch/read-ahead.js";
-import type { LazyScanThread } from "../../shared/scan/lazy-scan-thread.js";
-import { ThreadView } from "../../shared/scan/thread-view.js";
-import { BatchLookup } from "./batch-lookup.js";
-import type { Connection, Statement } from "./connection.js";
-import { type DefragmentHost, defragment } from "./defragment.js";
-import { PagedTables } from "./format/paged-tables.js";
+} from "../../port/port.ts";
+import { corruptRecord, unseal } from "../../shared/checksum/record-checksum.ts";
+import { checkOps } from "../../shared/commit/check-ops.ts";
+import { commitInParts } from "../../shared/commit/commit-in-parts.ts";
+import type { AnyOps } from "../../shared/commit/packed-ops.ts";
+import { isSqliteCorrupt, toBackendError } from "../../shared/errors/backend-errors.ts";
+import { IdleCheck } from "../../shared/lifecycle/idle-check.ts";
+import { Lifecycle } from "../../shared/lifecycle/lifecycle.ts";
+import { FIRST_SCAN_IDLE_CHECK_MS } from "../../shared/limits.ts";
+import { ColdReads } from "../../shared/prefetch/cold-reads.ts";
+import { ReadAhead } from "../../shared/prefetch/read-ahead.ts";
+import type { LazyScanThread } from "../../shared/scan/lazy-scan-thread.ts";
+import { ThreadView } from "../../shared/scan/thread-view.ts";
+import { BatchLookup } from "./batch-lookup.ts";
+import type { Connection, Statement } from "./connection.ts";
+import { type DefragmentHost, defragment } from "./defragment.ts";
+import { PagedTables } from "./format/paged-tables.ts";
 import {
   SQLITE_BATCH_KEYS_MIN,
   SQLITE_CACHED_SHARE,
@@ -37,8 +37,8 @@ import {
   SQLITE_VACUUM_WAIT_MS,
   SQLITE_VACUUM_WAL_BYTES_MAX,
   SQLITE_VIEW_WAL_BYTES_MAX,
-} from "./limits.js";
-import type { Committer, ViewParameters, WorkDone } from "./messages.js";
+} from "./limits.ts";
+import type { Committer, ViewParameters, WorkDone } from "./messages.ts";
 
 export const CAPABILITIES: Capabilities = {
   persistent: true,

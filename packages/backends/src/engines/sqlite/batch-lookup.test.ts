@@ -2,8 +2,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { FastBackend } from "../../port/fast-paths.js";
-import { loadEngine } from "../load-engine.js";
+import type { FastBackend } from "../../port/fast-paths.ts";
+import { loadEngine } from "../load-engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-get-many-"));
 afterAll(() => rmSync(parent, { recursive: true }));

@@ -1,8 +1,8 @@
-import { BackendError } from "../../port/port.js";
-import { unseal } from "../../shared/checksum/record-checksum.js";
-import { isSqliteCorrupt } from "../../shared/errors/backend-errors.js";
-import type { Connection, Statement } from "./connection.js";
-import { LARGE_VALUES, RECORDS, SPLIT_BUCKET } from "./tables.js";
+import { BackendError } from "../../port/port.ts";
+import { unseal } from "../../shared/checksum/record-checksum.ts";
+import { isSqliteCorrupt } from "../../shared/errors/backend-errors.ts";
+import type { Connection, Statement } from "./connection.ts";
+import { LARGE_VALUES, RECORDS, SPLIT_BUCKET } from "./tables.ts";
 
 /**
  * Looks up many revisions with one statement, which takes all keys in one blob and returns all

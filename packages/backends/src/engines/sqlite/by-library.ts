@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import { defineEngine } from "../../define/define-engine.js";
-import type { StoredEntry } from "../../define/definition.js";
-import { BUCKETS, type Bucket, type Op } from "../../port/port.js";
-import { openConnection } from "./connection.js";
-import { SQLITE_DELETED_BYTES_MAX } from "./limits.js";
-import { SETTINGS } from "./settings.js";
+import { defineEngine } from "../../define/define-engine.ts";
+import type { StoredEntry } from "../../define/definition.ts";
+import { BUCKETS, type Bucket, type Op } from "../../port/port.ts";
+import { openConnection } from "./connection.ts";
+import { SQLITE_DELETED_BYTES_MAX } from "./limits.ts";
+import { SETTINGS } from "./settings.ts";
 
 /**
  * The engine behind `reader=library`: the same stores, accessed only through SQL statements. Its

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { openConnection } from "./connection.js";
-import { SQLITE_MMAP_BYTES } from "./limits.js";
+import { openConnection } from "./connection.ts";
+import { SQLITE_MMAP_BYTES } from "./limits.ts";
 
 test("a sync is one of the drive, also on macOS", () => {
   const connection = openConnection(":memory:");

@@ -1,7 +1,7 @@
 import type Database from "better-sqlite3";
-import { createMappedFile } from "../../shared/os/mapped-file.js";
-import { loadSqlite } from "./library.js";
-import { SQLITE_CACHE_KIB, SQLITE_MMAP_BYTES } from "./limits.js";
+import { createMappedFile } from "../../shared/os/mapped-file.ts";
+import { loadSqlite } from "./library.ts";
+import { SQLITE_CACHE_KIB, SQLITE_MMAP_BYTES } from "./limits.ts";
 
 export type Connection = Database.Database;
 

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { collectNow, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import type { DefragmentProgress, Op } from "../../port/port.js";
-import { engine } from "./engine.js";
-import { SQLITE_VACUUM_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.js";
+import type { DefragmentProgress, Op } from "../../port/port.ts";
+import { engine } from "./engine.ts";
+import { SQLITE_VACUUM_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-defragment-"));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -1,8 +1,8 @@
-import type { BackendStat, DefragmentProgress } from "../../port/port.js";
-import { STEP_FREE_SPACE_FACTOR } from "../../shared/limits.js";
-import { checkFreeSpace } from "../../shared/os/check-free-space.js";
-import { SQLITE_REPACK, SQLITE_VACUUM_STEP_BYTES } from "./limits.js";
-import type { Work, WorkDone } from "./messages.js";
+import type { BackendStat, DefragmentProgress } from "../../port/port.ts";
+import { STEP_FREE_SPACE_FACTOR } from "../../shared/limits.ts";
+import { checkFreeSpace } from "../../shared/os/check-free-space.ts";
+import { SQLITE_REPACK, SQLITE_VACUUM_STEP_BYTES } from "./limits.ts";
+import type { Work, WorkDone } from "./messages.ts";
 
 /** What a defragmentation needs of the store. */
 export interface DefragmentHost {

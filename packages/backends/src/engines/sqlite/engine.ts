@@ -1,22 +1,22 @@
 import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
-import type { FastEngine, FillingStore } from "../../port/fast-paths.js";
-import type { Backend, OpenOptions } from "../../port/port.js";
-import { CommitThread } from "../../shared/commit/commit-thread.js";
-import { UnsyncedStore } from "../../shared/commit/unsynced-store.js";
-import { toBackendError } from "../../shared/errors/backend-errors.js";
-import { pagedEngine } from "../../shared/lifecycle/paged-engine.js";
-import { prepareDirectory, syncDirectory } from "../../shared/os/directory.js";
-import { explainWrite } from "../../shared/os/write-error.js";
-import { LazyScanThread } from "../../shared/scan/lazy-scan-thread.js";
-import { EngineThread } from "../../shared/thread/engine-thread.js";
-import { CAPABILITIES, SqliteBackend } from "./backend.js";
-import { type Connection, openReadingConnection } from "./connection.js";
-import { checkVersion } from "./format/check-version.js";
-import { remainsOfFile } from "./format/remains.js";
-import type { Committer, WriterData } from "./messages.js";
-import { recoverFile } from "./recovery/recover-file.js";
-import { type SqliteSettings, settingsOf } from "./settings.js";
+import type { FastEngine, FillingStore } from "../../port/fast-paths.ts";
+import type { Backend, OpenOptions } from "../../port/port.ts";
+import { CommitThread } from "../../shared/commit/commit-thread.ts";
+import { UnsyncedStore } from "../../shared/commit/unsynced-store.ts";
+import { toBackendError } from "../../shared/errors/backend-errors.ts";
+import { pagedEngine } from "../../shared/lifecycle/paged-engine.ts";
+import { prepareDirectory, syncDirectory } from "../../shared/os/directory.ts";
+import { explainWrite } from "../../shared/os/write-error.ts";
+import { LazyScanThread } from "../../shared/scan/lazy-scan-thread.ts";
+import { EngineThread } from "../../shared/thread/engine-thread.ts";
+import { CAPABILITIES, SqliteBackend } from "./backend.ts";
+import { type Connection, openReadingConnection } from "./connection.ts";
+import { checkVersion } from "./format/check-version.ts";
+import { remainsOfFile } from "./format/remains.ts";
+import type { Committer, WriterData } from "./messages.ts";
+import { recoverFile } from "./recovery/recover-file.ts";
+import { type SqliteSettings, settingsOf } from "./settings.ts";
 
 /**
  * SQLite: one file that every tool can open. This file opens a store; `backend.ts` has its `get`,
@@ -27,7 +27,7 @@ export const engine: FastEngine = pagedEngine({
   capabilities: CAPABILITIES,
   // Large values are stored apart from their keys; `prepareTables` migrates older stores.
   formatVersion: 2,
-  byLibrary: () => import("./by-library.js"),
+  byLibrary: () => import("./by-library.ts"),
   settingsOf,
   open,
   openToFill,

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { engine as byLibrary } from "./by-library.js";
-import { openConnection } from "./connection.js";
-import { engine } from "./engine.js";
+import { engine as byLibrary } from "./by-library.ts";
+import { openConnection } from "./connection.ts";
+import { engine } from "./engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-failed-read-"));
 afterAll(() => rmSync(parent, { recursive: true }));

@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { loadSqlite } from "./library.js";
+import { loadSqlite } from "./library.ts";
 
 const required = vi.hoisted(() => vi.fn());
 

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { createRequire } from "node:module";
 import type Database from "better-sqlite3";
-import { nativeError } from "../../shared/os/native-library.js";
+import { nativeError } from "../../shared/os/native-library.ts";
 
 const LIBRARY = "better-sqlite3";
 

@@ -1,6 +1,6 @@
-import type { BackendStat } from "../../port/port.js";
-import type { CommitThread } from "../../shared/commit/commit-thread.js";
-import type { SqliteSettings } from "./settings.js";
+import type { BackendStat } from "../../port/port.ts";
+import type { CommitThread } from "../../shared/commit/commit-thread.ts";
+import type { SqliteSettings } from "./settings.ts";
 
 /** What a writing thread is started with. */
 export interface WriterData extends SqliteSettings {

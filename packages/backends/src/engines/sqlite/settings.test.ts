@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../load-engine.js";
+import { loadEngine } from "../load-engine.ts";
 
 /** The size of the file, without SQLite's WAL, after a commit of 8 MiB. */
 async function checkpointedBytes(spec: string): Promise<number> {

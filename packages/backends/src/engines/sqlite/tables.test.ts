@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { BUCKETS, type Op } from "../../port/port.js";
-import { openConnection } from "./connection.js";
-import { engine } from "./engine.js";
-import { TestStore } from "./test-store.js";
+import { BUCKETS, type Op } from "../../port/port.ts";
+import { openConnection } from "./connection.ts";
+import { engine } from "./engine.ts";
+import { TestStore } from "./test-store.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);

@@ -1,6 +1,6 @@
-import { BUCKETS, type Bucket } from "../../port/port.js";
-import { otherFormat } from "../../shared/errors/other-format.js";
-import type { Connection } from "./connection.js";
+import { BUCKETS, type Bucket } from "../../port/port.ts";
+import { otherFormat } from "../../shared/errors/other-format.ts";
+import type { Connection } from "./connection.ts";
 
 /** The bucket of revisions: its values may be large, while those of the others are small. */
 export const SPLIT_BUCKET: Bucket = "key";

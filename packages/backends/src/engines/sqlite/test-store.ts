@@ -1,13 +1,13 @@
 import { closeSync, openSync } from "node:fs";
 import { bytesToLatin1 } from "@kvorum/base";
-import type { Bucket, ScanRange } from "../../port/port.js";
-import { CHECKSUM_BYTES, writeSealed } from "../../shared/checksum/record-checksum.js";
-import type { ReadAhead } from "../../shared/prefetch/read-ahead.js";
-import { BatchMemory } from "../../shared/scan/batch-memory.js";
-import { openTableWriter } from "./commit/table-writer.js";
-import { type Connection, openConnection } from "./connection.js";
-import { FileView } from "./format/file-view.js";
-import { prepareTables } from "./tables.js";
+import type { Bucket, ScanRange } from "../../port/port.ts";
+import { CHECKSUM_BYTES, writeSealed } from "../../shared/checksum/record-checksum.ts";
+import type { ReadAhead } from "../../shared/prefetch/read-ahead.ts";
+import { BatchMemory } from "../../shared/scan/batch-memory.ts";
+import { openTableWriter } from "./commit/table-writer.ts";
+import { type Connection, openConnection } from "./connection.ts";
+import { FileView } from "./format/file-view.ts";
+import { prepareTables } from "./tables.ts";
 
 /** Records in their order, as one text with a character for each byte, which is compared fast. */
 export type Records = string;

@@ -1,8 +1,8 @@
 import { assert } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import type { PackedRecords } from "../../port/packed-formats.js";
-import { checksumOf, RunChecksum } from "./record-checksum.js";
-import { ZeroExtension } from "./zero-extension.js";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import { checksumOf, RunChecksum } from "./record-checksum.ts";
+import { ZeroExtension } from "./zero-extension.ts";
 
 /**
  * Checks all records of a batch with one native call, since a call costs as much as checksumming a

@@ -1,4 +1,4 @@
-import type { Bucket } from "../../port/port.js";
+import type { Bucket } from "../../port/port.ts";
 
 /**
  * The number that stands for a bucket in stored bytes: the prefix of a LevelDB key and the first

@@ -2,10 +2,10 @@ import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { PackedBatch } from "../scan/packed-batch.js";
-import { CheckedBuilder } from "./checked-builder.js";
-import { CHECKSUM_BYTES, recordChecksum } from "./record-checksum.js";
-import { ZeroExtension } from "./zero-extension.js";
+import { PackedBatch } from "../scan/packed-batch.ts";
+import { CheckedBuilder } from "./checked-builder.ts";
+import { CHECKSUM_BYTES, recordChecksum } from "./record-checksum.ts";
+import { ZeroExtension } from "./zero-extension.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? 1);
 const FILE = "/data/file";

@@ -1,12 +1,12 @@
-import type { PackedRecords } from "../../port/packed-formats.js";
-import type { Bucket } from "../../port/port.js";
-import { FRAME_FIRST_BYTE, plainLengthOf } from "../compression/compressed-value.js";
-import { loadZstd } from "../compression/load-zstd.js";
-import type { BatchMemory } from "../scan/batch-memory.js";
-import { PackedBuilder, type StoredParts } from "../scan/packed-batch.js";
-import { BatchChecksum } from "./batch-checksum.js";
-import { BUCKET_IDS } from "./bucket-id.js";
-import { CHECKSUM_BYTES, corruptRecord, readUint32, recordChecksum } from "./record-checksum.js";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import type { Bucket } from "../../port/port.ts";
+import { FRAME_FIRST_BYTE, plainLengthOf } from "../compression/compressed-value.ts";
+import { loadZstd } from "../compression/load-zstd.ts";
+import type { BatchMemory } from "../scan/batch-memory.ts";
+import { PackedBuilder, type StoredParts } from "../scan/packed-batch.ts";
+import { BatchChecksum } from "./batch-checksum.ts";
+import { BUCKET_IDS } from "./bucket-id.ts";
+import { CHECKSUM_BYTES, corruptRecord, readUint32, recordChecksum } from "./record-checksum.ts";
 
 export interface CheckedBuilderOptions {
   /** The path to name in errors. */

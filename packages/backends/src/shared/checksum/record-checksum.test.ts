@@ -8,7 +8,7 @@ import {
   unseal,
   unsealCopy,
   writeSealed,
-} from "./record-checksum.js";
+} from "./record-checksum.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? 1);
 

@@ -1,9 +1,9 @@
 import { asBuffer, REPAIR_MEMBER } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import { BackendError, type Bucket } from "../../port/port.js";
-import { compressedValue, plainLengthOf } from "../compression/compressed-value.js";
-import { loadZstd } from "../compression/load-zstd.js";
-import { BUCKET_IDS } from "./bucket-id.js";
+import { BackendError, type Bucket } from "../../port/port.ts";
+import { compressedValue, plainLengthOf } from "../compression/compressed-value.ts";
+import { loadZstd } from "../compression/load-zstd.ts";
+import { BUCKET_IDS } from "./bucket-id.ts";
 
 /**
  * Every persistent engine stores a value with four more bytes:

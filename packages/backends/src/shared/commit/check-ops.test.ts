@@ -1,8 +1,8 @@
 import { utf8 } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import type { Op } from "../../port/port.js";
-import { KEY_BYTES_MAX } from "../limits.js";
-import { checkOps } from "./check-ops.js";
+import type { Op } from "../../port/port.ts";
+import { KEY_BYTES_MAX } from "../limits.ts";
+import { checkOps } from "./check-ops.ts";
 
 const opOf = (key: Uint8Array): Op => ({ bucket: "key", key, value: utf8("v") });
 

@@ -1,6 +1,6 @@
 import { assert } from "@kvorum/base";
-import { COMMIT_OPS_MAX, type Op } from "../../port/port.js";
-import { KEY_BYTES_MAX } from "../limits.js";
+import { COMMIT_OPS_MAX, type Op } from "../../port/port.ts";
+import { KEY_BYTES_MAX } from "../limits.ts";
 
 /** Asserts the port's limits. Breaking them is a bug in the caller, so it is no BackendError. */
 export function checkOps(ops: readonly Op[]): void {

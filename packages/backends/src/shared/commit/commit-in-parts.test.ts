@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import type { FastBackend } from "../../port/fast-paths.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import type { FastBackend } from "../../port/fast-paths.ts";
 
 const cases = ["lmdb", "leveldb", "sqlite"].flatMap((name) => [
   { name, reservedBytes: 0 },

@@ -1,5 +1,5 @@
-import type { CommitInParts } from "../../port/fast-paths.js";
-import { checkKeyLength, checkOps } from "./check-ops.js";
+import type { CommitInParts } from "../../port/fast-paths.ts";
+import { checkKeyLength, checkOps } from "./check-ops.ts";
 import {
   type OpTotals,
   type PackedOps,
@@ -7,7 +7,7 @@ import {
   packOpsAt,
   packRecordsAt,
   totalsOf,
-} from "./packed-ops.js";
+} from "./packed-ops.ts";
 
 /**
  * `FastBackend.commitInParts` of an engine that commits packed operations.

@@ -1,6 +1,6 @@
-import type { EngineThread } from "../thread/engine-thread.js";
-import { type AnyOps, packOps } from "./packed-ops.js";
-import type { CommitRequest } from "./serve-commits.js";
+import type { EngineThread } from "../thread/engine-thread.ts";
+import { type AnyOps, packOps } from "./packed-ops.ts";
+import type { CommitRequest } from "./serve-commits.ts";
 
 /**
  * Sends commits to a thread whose script calls `serveCommits`. That thread computes the checksums,

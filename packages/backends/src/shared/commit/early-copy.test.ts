@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import type { FastBackend } from "../../port/fast-paths.js";
-import type { Op } from "../../port/port.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import type { FastBackend } from "../../port/fast-paths.ts";
+import type { Op } from "../../port/port.ts";
 
 test.for(["lmdb", "leveldb", "sqlite"])(
   "%s needs nothing of a commit once it has said so",

@@ -1,9 +1,9 @@
-import type { CompressedOp } from "../../port/fast-paths.js";
-import type { PackedRecords } from "../../port/packed-formats.js";
-import type { Bucket } from "../../port/port.js";
-import { BUCKET_IDS } from "../checksum/bucket-id.js";
-import { CHECKSUM_BYTES, checksumOf, compressSealed } from "../checksum/record-checksum.js";
-import type { ValueEncoding } from "../compression/value-encoding.js";
+import type { CompressedOp } from "../../port/fast-paths.ts";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import type { Bucket } from "../../port/port.ts";
+import { BUCKET_IDS } from "../checksum/bucket-id.ts";
+import { CHECKSUM_BYTES, checksumOf, compressSealed } from "../checksum/record-checksum.ts";
+import type { ValueEncoding } from "../compression/value-encoding.ts";
 
 /**
  * The operations of one commit in one buffer, which is transferred to the worker without a copy:

@@ -1,8 +1,8 @@
 import type { MessagePort } from "node:worker_threads";
-import type { BackendError } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { TaskQueue } from "../lifecycle/task-queue.js";
-import { type Request, respond } from "../thread/messages.js";
+import type { BackendError } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { TaskQueue } from "../lifecycle/task-queue.ts";
+import { type Request, respond } from "../thread/messages.ts";
 
 export type CommitRequest<Work> =
   /** The first `length` bytes of `packed` are the operations. */

@@ -12,10 +12,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { collectNow, revisionKey } from "@kvorum/conformance";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { engine as lmdb } from "../../engines/lmdb/engine.js";
-import { engine as sqlite } from "../../engines/sqlite/engine.js";
-import type { Op } from "../../port/port.js";
-import { packedOf } from "../scan/packed-batch.js";
+import { engine as lmdb } from "../../engines/lmdb/engine.ts";
+import { engine as sqlite } from "../../engines/sqlite/engine.ts";
+import type { Op } from "../../port/port.ts";
+import { packedOf } from "../scan/packed-batch.ts";
 
 let parent: string;
 let directory: string;

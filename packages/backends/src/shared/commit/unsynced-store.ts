@@ -1,11 +1,11 @@
 import { type FileHandle, open } from "@kvorum/base/node";
-import type { CommitInParts, FillingStore } from "../../port/fast-paths.js";
-import type { BackendError, Op } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { checkOps } from "./check-ops.js";
-import { commitInParts } from "./commit-in-parts.js";
-import type { CommitThread } from "./commit-thread.js";
-import { type AnyOps, totalsOf } from "./packed-ops.js";
+import type { CommitInParts, FillingStore } from "../../port/fast-paths.ts";
+import type { BackendError, Op } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { checkOps } from "./check-ops.ts";
+import { commitInParts } from "./commit-in-parts.ts";
+import type { CommitThread } from "./commit-thread.ts";
+import { type AnyOps, totalsOf } from "./packed-ops.ts";
 
 export interface UnsyncedFile {
   readonly file: string;

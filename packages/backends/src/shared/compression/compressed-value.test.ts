@@ -1,12 +1,12 @@
 import { noise, revisionKey } from "@kvorum/conformance";
 import { describe, expect, test } from "vitest";
-import type { Bucket } from "../../port/port.js";
-import { BUCKET_IDS } from "../checksum/bucket-id.js";
-import { CheckedBuilder } from "../checksum/checked-builder.js";
-import { compressSealed, unseal, unsealCopy, writeSealed } from "../checksum/record-checksum.js";
-import { COMPRESSED_VALUE_BYTES } from "../limits.js";
-import { PackedBatch } from "../scan/packed-batch.js";
-import { textOf } from "./test-values.js";
+import type { Bucket } from "../../port/port.ts";
+import { BUCKET_IDS } from "../checksum/bucket-id.ts";
+import { CheckedBuilder } from "../checksum/checked-builder.ts";
+import { compressSealed, unseal, unsealCopy, writeSealed } from "../checksum/record-checksum.ts";
+import { COMPRESSED_VALUE_BYTES } from "../limits.ts";
+import { PackedBatch } from "../scan/packed-batch.ts";
+import { textOf } from "./test-values.ts";
 
 const KEY = revisionKey(7, 0);
 const PLACE = { bucket: "key", file: "the-file" } as const;

@@ -15,8 +15,8 @@ import {
   COMPRESSED_KEY_BYTES_MAX,
   COMPRESSED_SHARE_MAX,
   COMPRESSED_VALUE_BYTES,
-} from "../limits.js";
-import { loadZstd } from "./load-zstd.js";
+} from "../limits.ts";
+import { loadZstd } from "./load-zstd.ts";
 
 /**
  * The frame to store for a record of the revisions; undefined if the value is to stay plain. The

@@ -1,7 +1,7 @@
 import { isMainThread } from "node:worker_threads";
 import { loadNativeLibrary } from "@kvorum/base/node";
-import { BackendError } from "../../port/port.js";
-import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
+import { BackendError } from "../../port/port.ts";
+import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.ts";
 
 /**
  * Calls the zstd inside Node through koffi. It prepares the dictionary once for many values and

@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { messageOf, systemCode } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import { BackendError } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { DirectZstd } from "./direct-zstd.js";
-import { zlibZstd } from "./zlib-zstd.js";
-import type { Zstd } from "./zstd.js";
+import { BackendError } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { DirectZstd } from "./direct-zstd.ts";
+import { zlibZstd } from "./zlib-zstd.ts";
+import type { Zstd } from "./zstd.ts";
 
 /** A thread has its libraries once, whatever stores it serves. */
 let loaded: Zstd | undefined;

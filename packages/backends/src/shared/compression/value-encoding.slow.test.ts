@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { defineEngine } from "../../define/define-engine.js";
-import { loadEngine } from "../../engines/load-engine.js";
-import type { FastEngine } from "../../port/fast-paths.js";
-import type { Op } from "../../port/port.js";
-import { textOf } from "./test-values.js";
+import { defineEngine } from "../../define/define-engine.ts";
+import { loadEngine } from "../../engines/load-engine.ts";
+import type { FastEngine } from "../../port/fast-paths.ts";
+import type { Op } from "../../port/port.ts";
+import { textOf } from "./test-values.ts";
 
 const NAMES = ["lmdb", "leveldb", "sqlite"];
 

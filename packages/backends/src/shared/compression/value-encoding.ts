@@ -1,5 +1,5 @@
-import type { Engine } from "../../port/port.js";
-import { loadZstd } from "./load-zstd.js";
+import type { Engine } from "../../port/port.ts";
+import { loadZstd } from "./load-zstd.ts";
 
 /** How a store encodes the values of revisions that it writes. It reads both encodings. */
 export type ValueEncoding = (typeof VALUE_SETTINGS.values)[number];

@@ -1,5 +1,5 @@
-import { BackendError } from "../../port/port.js";
-import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.js";
+import { BackendError } from "../../port/port.ts";
+import { OUT_OF_MEMORY, ZSTD_LEVEL, type Zstd } from "./zstd.ts";
 
 /**
  * zstd through `node:zlib`, the fallback for `DirectZstd`. It prepares the dictionary for each

@@ -3,12 +3,12 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { COMPRESSED_VALUE_BYTES } from "../limits.js";
-import { plainLengthOf } from "./compressed-value.js";
-import { DirectZstd } from "./direct-zstd.js";
-import { readDictionary } from "./load-zstd.js";
-import { textOf } from "./test-values.js";
-import { zlibZstd } from "./zlib-zstd.js";
+import { COMPRESSED_VALUE_BYTES } from "../limits.ts";
+import { plainLengthOf } from "./compressed-value.ts";
+import { DirectZstd } from "./direct-zstd.ts";
+import { readDictionary } from "./load-zstd.ts";
+import { textOf } from "./test-values.ts";
+import { zlibZstd } from "./zlib-zstd.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
 const dictionary = readDictionary();

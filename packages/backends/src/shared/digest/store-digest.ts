@@ -1,6 +1,6 @@
 import { asBuffer, equalBytes, utf8 } from "@kvorum/base";
-import type { FastBatch } from "../../port/fast-paths.js";
-import { BUCKETS, type Bucket } from "../../port/port.js";
+import type { FastBatch } from "../../port/fast-paths.ts";
+import { BUCKETS, type Bucket } from "../../port/port.ts";
 
 /** The record of bucket "meta" that every commit writes. Its value carries the digest. */
 export const CONSISTENT_INDEX_KEY = utf8("consistent_index");

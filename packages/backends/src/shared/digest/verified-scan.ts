@@ -1,7 +1,7 @@
-import type { FastBatch } from "../../port/fast-paths.js";
-import type { Bucket, ScanBatch, View } from "../../port/port.js";
-import { PackedBatch, packedOf } from "../scan/packed-batch.js";
-import { CONSISTENT_INDEX_BYTES, isConsistentIndex, StoreDigest } from "./store-digest.js";
+import type { FastBatch } from "../../port/fast-paths.ts";
+import type { Bucket, ScanBatch, View } from "../../port/port.ts";
+import { PackedBatch, packedOf } from "../scan/packed-batch.ts";
+import { CONSISTENT_INDEX_BYTES, isConsistentIndex, StoreDigest } from "./store-digest.ts";
 
 type Source = Pick<View, "scan">;
 

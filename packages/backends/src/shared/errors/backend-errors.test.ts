@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { REPAIR_MEMBER, withoutRemedy } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import { BackendError } from "../../port/port.js";
-import { toBackendError, toEngineError } from "./backend-errors.js";
-import { receivedError, sentError } from "./sent-error.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import { BackendError } from "../../port/port.ts";
+import { toBackendError, toEngineError } from "./backend-errors.ts";
+import { receivedError, sentError } from "./sent-error.ts";
 
 test.each([
   ["No such device: Attempting to setup locks", 19, true],

@@ -1,8 +1,8 @@
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { messageOf, REPAIR_MEMBER, systemCode } from "@kvorum/base";
-import { BackendError, type BackendErrorCode } from "../../port/port.js";
-import { whereThrown } from "./where-thrown.js";
+import { BackendError, type BackendErrorCode } from "../../port/port.ts";
+import { whereThrown } from "./where-thrown.ts";
 
 /**
  * Turns whatever an engine threw into a `BackendError`, by the codes of Node, SQLite, LMDB and

@@ -1,5 +1,5 @@
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /**
  * The error for a store that lacks a file, as after an interrupted copy. Throw it before the

@@ -2,9 +2,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { engine as lmdb } from "../../engines/lmdb/engine.js";
-import { engine as sqlite } from "../../engines/sqlite/engine.js";
-import type { Engine } from "../../port/port.js";
+import { engine as lmdb } from "../../engines/lmdb/engine.ts";
+import { engine as sqlite } from "../../engines/sqlite/engine.ts";
+import type { Engine } from "../../port/port.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-format-"));
 afterAll(() => rmSync(parent, { recursive: true }));

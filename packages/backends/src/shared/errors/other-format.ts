@@ -1,4 +1,4 @@
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /**
  * The error for a file that seems intact but is not in the format that Kvorum reads. Kvorum parses

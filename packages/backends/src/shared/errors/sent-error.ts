@@ -1,6 +1,6 @@
 import { stackOf } from "@kvorum/base";
-import { BackendError, type BackendErrorCode } from "../../port/port.js";
-import { toBackendError } from "./backend-errors.js";
+import { BackendError, type BackendErrorCode } from "../../port/port.ts";
+import { toBackendError } from "./backend-errors.ts";
 
 /** An error as it crosses threads. */
 export interface SentError {

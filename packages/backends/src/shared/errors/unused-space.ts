@@ -1,5 +1,5 @@
 import { messageOf, systemCode } from "@kvorum/base";
-import { BackendError, type OpenOptions } from "../../port/port.js";
+import { BackendError, type OpenOptions } from "../../port/port.ts";
 
 /**
  * Logs a failure to reclaim space or remove a file; the store still works. A store that is being

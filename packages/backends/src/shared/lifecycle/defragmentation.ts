@@ -1,7 +1,7 @@
 import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { BackendError, type OpenOptions } from "../../port/port.js";
-import { warnOfUnusedSpace } from "../errors/unused-space.js";
+import { BackendError, type OpenOptions } from "../../port/port.ts";
+import { warnOfUnusedSpace } from "../errors/unused-space.ts";
 
 export interface DefragmentationOptions {
   /** Receives the failures of automatic runs. */

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { lstat, readdir, stat } from "@kvorum/base/node";
-import { MEASURE_BYTES } from "../limits.js";
+import { MEASURE_BYTES } from "../limits.ts";
 
 /** The estimate may be off by the store's size divided by this. */
 const MEASURE_PARTS = 32;

@@ -1,4 +1,4 @@
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /**
  * Whether a store is usable. The state only moves forward:

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { nodeClock } from "@kvorum/base/node";
 import { afterAll, afterEach, expect, test, vi } from "vitest";
-import { engine as lmdb } from "../../engines/lmdb/engine.js";
-import { engine as sqlite } from "../../engines/sqlite/engine.js";
-import type { Backend, Op } from "../../port/port.js";
+import { engine as lmdb } from "../../engines/lmdb/engine.ts";
+import { engine as sqlite } from "../../engines/sqlite/engine.ts";
+import type { Backend, Op } from "../../port/port.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-idle-"));
 const started: Worker[] = [];

@@ -1,6 +1,6 @@
 import type { Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { IDLE_CHECK_MS } from "../limits.js";
+import { IDLE_CHECK_MS } from "../limits.ts";
 
 /** Calls `onIdle` periodically for as long as a store receives no requests. */
 export class IdleCheck {

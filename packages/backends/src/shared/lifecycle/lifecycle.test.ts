@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
-import type { View } from "../../port/port.js";
-import { VIEWS_MAX } from "../limits.js";
-import { yieldToEvents } from "../scan/scan-batch.js";
-import { Lifecycle } from "./lifecycle.js";
+import type { View } from "../../port/port.ts";
+import { VIEWS_MAX } from "../limits.ts";
+import { yieldToEvents } from "../scan/scan-batch.ts";
+import { Lifecycle } from "./lifecycle.ts";
 
 /** Work that ends when the test says so. */
 function pending(): { readonly done: Promise<void>; readonly end: () => void } {

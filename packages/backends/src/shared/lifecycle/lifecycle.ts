@@ -1,11 +1,11 @@
 import { Semaphore } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { BackendError, View } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { VIEWS_MAX } from "../limits.js";
-import { Defragmentation, type DefragmentationOptions } from "./defragmentation.js";
-import { Health } from "./health.js";
-import { TaskQueue } from "./task-queue.js";
+import type { BackendError, View } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { VIEWS_MAX } from "../limits.ts";
+import { Defragmentation, type DefragmentationOptions } from "./defragmentation.ts";
+import { Health } from "./health.ts";
+import { TaskQueue } from "./task-queue.ts";
 
 export interface LifecycleOptions extends DefragmentationOptions {
   /** Translates what a write throws. Default: `toBackendError`. */

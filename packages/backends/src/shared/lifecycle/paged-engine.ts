@@ -1,8 +1,8 @@
-import type { FastEngine, FillingStore } from "../../port/fast-paths.js";
-import type { Backend, Engine, OpenOptions } from "../../port/port.js";
-import { ownEngine } from "../../port/port-only.js";
-import { formatOf, type ValueEncoding } from "../compression/value-encoding.js";
-import { openWithReader, type Readers } from "../settings/reader.js";
+import type { FastEngine, FillingStore } from "../../port/fast-paths.ts";
+import type { Backend, Engine, OpenOptions } from "../../port/port.ts";
+import { ownEngine } from "../../port/port-only.ts";
+import { formatOf, type ValueEncoding } from "../compression/value-encoding.ts";
+import { openWithReader, type Readers } from "../settings/reader.ts";
 
 export interface PagedEngineParts<Settings>
   extends Pick<Engine, "name" | "capabilities" | "formatVersion">,

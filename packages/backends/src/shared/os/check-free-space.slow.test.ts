@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
+import { loadEngine } from "../../engines/load-engine.ts";
 
 const keys = Array.from({ length: 120 }, (_, i) => revisionKey(i + 1, 0));
 const op = (key: Uint8Array, value?: Uint8Array) => ({ bucket: "key", key, value }) as const;

@@ -1,5 +1,5 @@
 import { freeBytesAt } from "@kvorum/base/node";
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /**
  * Checks for free space before a defragmentation step. Filling the disk would fail the store, and

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { lockDirectory } from "./directory-lock.js";
+import { lockDirectory } from "./directory-lock.ts";
 
-vi.mock("./load-try-lock.js", () => ({
+vi.mock("./load-try-lock.ts", () => ({
   loadTryLock: () => () => {
     throw Object.assign(new Error("invalid argument"), { code: "EINVAL" });
   },

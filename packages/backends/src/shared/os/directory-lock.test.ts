@@ -4,8 +4,8 @@ import { closeSync, mkdtempSync, openSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { lockDirectory } from "./directory-lock.js";
-import { loadTryLock } from "./load-try-lock.js";
+import { lockDirectory } from "./directory-lock.ts";
+import { loadTryLock } from "./load-try-lock.ts";
 
 const build = new URL("../../../dist/index.js", import.meta.url).href;
 let parent: string;

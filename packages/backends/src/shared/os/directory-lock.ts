@@ -1,10 +1,10 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { prepareDirectory } from "./directory.js";
-import { loadTryLock } from "./load-try-lock.js";
+import { BackendError } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { prepareDirectory } from "./directory.ts";
+import { loadTryLock } from "./load-try-lock.ts";
 
 export interface DirectoryLock {
   /** Unlocks the directory; idempotent. The lock file stays. */

@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { linuxFunction } from "@kvorum/base/node";
-import type { DirectoryLock } from "./directory-lock.js";
-import { loadTryLock } from "./load-try-lock.js";
+import type { DirectoryLock } from "./directory-lock.ts";
+import { loadTryLock } from "./load-try-lock.ts";
 
 /** The two kinds of whole-file locks that etcd uses. Both methods throw Node's errors. */
 export interface FileLocks {

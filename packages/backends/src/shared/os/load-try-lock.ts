@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { nativeError } from "./native-library.js";
+import { nativeError } from "./native-library.ts";
 
 /**
  * Locks a byte range of an open file; a `length` of 0 means to the end of the file and beyond. The

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { createMappedFile } from "./mapped-file.js";
+import { createMappedFile } from "./mapped-file.ts";
 
 vi.mock("node:fs", async (original) => ({
   ...(await original()),

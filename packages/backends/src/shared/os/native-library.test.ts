@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { loadNative, nativeError } from "./native-library.js";
+import { loadNative, nativeError } from "./native-library.ts";
 
 test("a library without its native part is named in one line, with the remedy", async () => {
   const load = async () => {

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { isError, messageOf } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /**
  * Loads a library that has a native part. Call it where the library is used first, so that a start

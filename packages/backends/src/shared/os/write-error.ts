@@ -1,6 +1,6 @@
-import { BackendError } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { isFull } from "./directory.js";
+import { BackendError } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { isFull } from "./directory.ts";
 
 /**
  * Classifies a failed write of `bytes` bytes. LMDB and SQLite report some short writes on a full

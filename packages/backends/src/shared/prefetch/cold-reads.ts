@@ -5,8 +5,8 @@ import {
   COLD_READS_JUDGED_KEYS,
   COLD_READS_SAMPLE_INTERVAL_MS,
   COLD_READS_SAMPLE_PERIOD,
-} from "../limits.js";
-import type { ReadAhead } from "./read-ahead.js";
+} from "../limits.ts";
+import type { ReadAhead } from "./read-ahead.ts";
 
 /** What `ColdReads` must know of the means of prefetching. */
 export type DiskReads = Pick<ReadAhead, "diskReads" | "isPossible">;

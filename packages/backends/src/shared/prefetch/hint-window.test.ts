@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { HINT_GROUP_MIN, HINT_QUEUE_MS } from "../limits.js";
-import { HintWindow } from "./hint-window.js";
-import { ReadAhead } from "./read-ahead.js";
+import { HINT_GROUP_MIN, HINT_QUEUE_MS } from "../limits.ts";
+import { HintWindow } from "./hint-window.ts";
+import { ReadAhead } from "./read-ahead.ts";
 
 const PAGE_BYTES = 4_096;
 const SCATTERED = Array.from({ length: 3_000 }, (_, i) => 7 * i);

@@ -6,7 +6,7 @@ import {
   HINT_LATE_GROUPS_MAX,
   HINT_QUEUE_MS,
   HINT_WAIT_MS_MIN,
-} from "../limits.js";
+} from "../limits.ts";
 
 /** Returns once the page at this position is in the system's cache. */
 export type AwaitPage = (descriptor: number, position: number) => void;

@@ -6,19 +6,19 @@ import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { prefetchRecords } from "../../engines/lmdb/format/prefetch-records.js";
-import { loadEngine } from "../../engines/load-engine.js";
-import { openConnection } from "../../engines/sqlite/connection.js";
-import { PagedTables } from "../../engines/sqlite/format/paged-tables.js";
-import type { FastBackend } from "../../port/fast-paths.js";
-import type { Op } from "../../port/port.js";
+import { prefetchRecords } from "../../engines/lmdb/format/prefetch-records.ts";
+import { loadEngine } from "../../engines/load-engine.ts";
+import { openConnection } from "../../engines/sqlite/connection.ts";
+import { PagedTables } from "../../engines/sqlite/format/paged-tables.ts";
+import type { FastBackend } from "../../port/fast-paths.ts";
+import type { Op } from "../../port/port.ts";
 import {
   COLD_READS_JUDGED_KEYS,
   COLD_READS_SAMPLE_INTERVAL_MS,
   COLD_READS_SAMPLE_PERIOD,
-} from "../limits.js";
-import { ColdReads } from "./cold-reads.js";
-import { type PagedTree, type Purpose, pagesFrom, ReadAhead } from "./read-ahead.js";
+} from "../limits.ts";
+import { ColdReads } from "./cold-reads.ts";
+import { type PagedTree, type Purpose, pagesFrom, ReadAhead } from "./read-ahead.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const parent = mkdtempSync(join(tmpdir(), "kvorum-ahead-"));

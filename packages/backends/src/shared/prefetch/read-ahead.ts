@@ -7,8 +7,8 @@ import {
   READ_AHEAD_KEYS_MIN,
   READ_AHEAD_LEVELS_MAX,
   READ_AHEAD_PAGES_MAX,
-} from "../limits.js";
-import { type Hint, HintWindow } from "./hint-window.js";
+} from "../limits.ts";
+import { type Hint, HintWindow } from "./hint-window.ts";
 
 /** A file of pages, which are counted from 0. */
 export interface HintedFile {

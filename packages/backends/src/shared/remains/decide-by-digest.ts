@@ -1,6 +1,6 @@
-import type { Remnant } from "../../port/fast-paths.js";
-import { BUCKETS, type Bucket } from "../../port/port.js";
-import { isConsistentIndex, StoreDigest } from "../digest/store-digest.js";
+import type { Remnant } from "../../port/fast-paths.ts";
+import { BUCKETS, type Bucket } from "../../port/port.ts";
+import { isConsistentIndex, StoreDigest } from "../digest/store-digest.ts";
 
 /**
  * Tells a reader whether to believe what no checksum covers, such as a pointer to a page that is

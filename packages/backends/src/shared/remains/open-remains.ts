@@ -1,7 +1,7 @@
-import type { FastEngine, Remains, Remnant } from "../../port/fast-paths.js";
-import type { Bucket, OpenOptions, ScanRange } from "../../port/port.js";
-import { toBackendError } from "../errors/backend-errors.js";
-import { readAroundGaps } from "./read-around-gaps.js";
+import type { FastEngine, Remains, Remnant } from "../../port/fast-paths.ts";
+import type { Bucket, OpenOptions, ScanRange } from "../../port/port.ts";
+import { toBackendError } from "../errors/backend-errors.ts";
+import { readAroundGaps } from "./read-around-gaps.ts";
 
 /**
  * Opens a store to read what is left of it. An engine without a reader for that is opened read-only,

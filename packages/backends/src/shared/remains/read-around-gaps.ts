@@ -1,7 +1,7 @@
 import { asBuffer, bytesToLatin1, compareBytes } from "@kvorum/base";
-import type { Remnant } from "../../port/fast-paths.js";
-import type { Bucket, ScanRange } from "../../port/port.js";
-import { GAP, requireDamage } from "./remnant.js";
+import type { Remnant } from "../../port/fast-paths.ts";
+import type { Bucket, ScanRange } from "../../port/port.ts";
+import { GAP, requireDamage } from "./remnant.ts";
 
 type Scan = (bucket: Bucket, range: ScanRange) => AsyncIterable<Remnant> | Iterable<Remnant>;
 

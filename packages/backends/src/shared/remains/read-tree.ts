@@ -1,7 +1,7 @@
 import { compareBytes } from "@kvorum/base";
-import type { Remnant } from "../../port/fast-paths.js";
-import type { Trusts } from "./decide-by-digest.js";
-import { GAP, unlessDamaged } from "./remnant.js";
+import type { Remnant } from "../../port/fast-paths.ts";
+import type { Trusts } from "./decide-by-digest.ts";
+import { GAP, unlessDamaged } from "./remnant.ts";
 
 /** A B-tree in a file that may be damaged. */
 export interface DamagedTree {

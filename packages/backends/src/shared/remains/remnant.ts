@@ -1,7 +1,7 @@
-import type { Remnant } from "../../port/fast-paths.js";
-import { BackendError } from "../../port/port.js";
-import { CHECKSUM_BYTES, type StoredRecord, unseal } from "../checksum/record-checksum.js";
-import { namesEio } from "../errors/backend-errors.js";
+import type { Remnant } from "../../port/fast-paths.ts";
+import { BackendError } from "../../port/port.ts";
+import { CHECKSUM_BYTES, type StoredRecord, unseal } from "../checksum/record-checksum.ts";
+import { namesEio } from "../errors/backend-errors.ts";
 
 export const GAP: Remnant = { kind: "gap" };
 

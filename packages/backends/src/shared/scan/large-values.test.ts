@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { writeOps } from "../../engines/lmdb/commit/write-ops.js";
-import { openEnvironment } from "../../engines/lmdb/environment.js";
-import { FileView } from "../../engines/lmdb/format/file-view.js";
-import { TestStore } from "../../engines/sqlite/test-store.js";
-import { packOps } from "../commit/packed-ops.js";
-import { SCAN_WAITING_BATCHES } from "../limits.js";
-import { BatchMemory } from "./batch-memory.js";
-import { PackedBatch } from "./packed-batch.js";
+import { writeOps } from "../../engines/lmdb/commit/write-ops.ts";
+import { openEnvironment } from "../../engines/lmdb/environment.ts";
+import { FileView } from "../../engines/lmdb/format/file-view.ts";
+import { TestStore } from "../../engines/sqlite/test-store.ts";
+import { packOps } from "../commit/packed-ops.ts";
+import { SCAN_WAITING_BATCHES } from "../limits.ts";
+import { BatchMemory } from "./batch-memory.ts";
+import { PackedBatch } from "./packed-batch.ts";
 
 /** Several leaves, each with megabytes of values. */
 const RECORDS = Array.from({ length: 400 }, (_, i): [Buffer, Buffer] => [

@@ -1,5 +1,5 @@
-import type { EngineThread } from "../thread/engine-thread.js";
-import { ScanThread } from "./scan-thread.js";
+import type { EngineThread } from "../thread/engine-thread.ts";
+import { ScanThread } from "./scan-thread.ts";
 
 /**
  * A store's scan thread, started on first use, since a store that is only written needs none. It is

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import type { PackedRecords } from "../../port/packed-formats.js";
-import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
-import { PackedBatch, PackedBuilder, packedOf } from "./packed-batch.js";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.ts";
+import { PackedBatch, PackedBuilder, packedOf } from "./packed-batch.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? 1);
 

@@ -1,7 +1,7 @@
-import type { FastBatch } from "../../port/fast-paths.js";
-import type { PackedRecords } from "../../port/packed-formats.js";
-import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
-import { BatchMemory } from "./batch-memory.js";
+import type { FastBatch } from "../../port/fast-paths.ts";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.ts";
+import { BatchMemory } from "./batch-memory.ts";
 
 /** A batch in one buffer. The `keys` and `values` arrays are built on first access. */
 export class PackedBatch implements FastBatch {

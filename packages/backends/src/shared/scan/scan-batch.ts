@@ -1,5 +1,5 @@
-import type { ScanBatch } from "../../port/port.js";
-import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.js";
+import type { ScanBatch } from "../../port/port.ts";
+import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.ts";
 
 /** Collects consecutive records until a batch is full. */
 export class ScanBatchBuilder {

@@ -1,6 +1,6 @@
-import type { Coding, ExpectedRecords, PagesLayout } from "../../port/packed-formats.js";
-import type { Bucket } from "../../port/port.js";
-import type { SentError } from "../errors/sent-error.js";
+import type { Coding, ExpectedRecords, PagesLayout } from "../../port/packed-formats.ts";
+import type { Bucket } from "../../port/port.ts";
+import type { SentError } from "../errors/sent-error.ts";
 
 type Expected = readonly ExpectedRecords[] | undefined;
 

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
-import { SCAN_PREFETCH_BATCHES } from "../limits.js";
-import { EngineThread } from "../thread/engine-thread.js";
-import { ScanThread } from "./scan-thread.js";
+import { SCAN_PREFETCH_BATCHES } from "../limits.ts";
+import { EngineThread } from "../thread/engine-thread.ts";
+import { ScanThread } from "./scan-thread.ts";
 
 /**
  * Responds as `serveScans` does, from a store that `workerData` describes, and tells how many it

@@ -1,12 +1,12 @@
 import { freeMemory } from "@kvorum/base";
-import type { FastBatch } from "../../port/fast-paths.js";
-import type { PagesLayout, PagesMemory, PagesRequest } from "../../port/packed-formats.js";
-import type { Bucket, ScanRange } from "../../port/port.js";
-import { receivedError, type SentError } from "../errors/sent-error.js";
-import { SCAN_PREFETCH_BATCHES } from "../limits.js";
-import type { EngineThread } from "../thread/engine-thread.js";
-import { PackedBatch } from "./packed-batch.js";
-import type { ScanRequest, ScanResponse, StreamFormat, ViewRequest } from "./scan-messages.js";
+import type { FastBatch } from "../../port/fast-paths.ts";
+import type { PagesLayout, PagesMemory, PagesRequest } from "../../port/packed-formats.ts";
+import type { Bucket, ScanRange } from "../../port/port.ts";
+import { receivedError, type SentError } from "../errors/sent-error.ts";
+import { SCAN_PREFETCH_BATCHES } from "../limits.ts";
+import type { EngineThread } from "../thread/engine-thread.ts";
+import { PackedBatch } from "./packed-batch.ts";
+import type { ScanRequest, ScanResponse, StreamFormat, ViewRequest } from "./scan-messages.ts";
 
 /**
  * Runs scans in a thread whose script calls `serveScans`. That thread reads, verifies and packs the

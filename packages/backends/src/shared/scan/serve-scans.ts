@@ -1,10 +1,10 @@
 import type { MessagePort } from "node:worker_threads";
-import type { PackedRecords, PagesLayout, SentFile } from "../../port/packed-formats.js";
-import type { Bucket, ScanRange } from "../../port/port.js";
-import { type SentError, sentError } from "../errors/sent-error.js";
-import { type Request, respond } from "../thread/messages.js";
-import { BatchMemory } from "./batch-memory.js";
-import type { ScanRequest, ScanResponse, ViewRequest } from "./scan-messages.js";
+import type { PackedRecords, PagesLayout, SentFile } from "../../port/packed-formats.ts";
+import type { Bucket, ScanRange } from "../../port/port.ts";
+import { type SentError, sentError } from "../errors/sent-error.ts";
+import { type Request, respond } from "../thread/messages.ts";
+import { BatchMemory } from "./batch-memory.ts";
+import type { ScanRequest, ScanResponse, ViewRequest } from "./scan-messages.ts";
 
 /** A view inside the scan thread. What it throws reaches the reader of the scan. */
 export interface ServedView {

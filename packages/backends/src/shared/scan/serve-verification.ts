@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { type SentError, sentError } from "../errors/sent-error.js";
+import { type SentError, sentError } from "../errors/sent-error.ts";
 
 /** Progress of the background verification that follows opening. */
 export type VerifyMessage =

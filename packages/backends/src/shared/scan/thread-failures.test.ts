@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { collectNow } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import { CommitThread } from "../commit/commit-thread.js";
-import { ScanThread } from "./scan-thread.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import { CommitThread } from "../commit/commit-thread.ts";
+import { ScanThread } from "./scan-thread.ts";
 
 const put = (number: number) =>
   ({ bucket: "key", key: Buffer.of(number), value: Buffer.of(number) }) as const;

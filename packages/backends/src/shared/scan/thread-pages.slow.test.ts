@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterEach, describe, expect, test } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import type { FastView } from "../../port/fast-paths.js";
-import type { Backend, Op, View } from "../../port/port.js";
-import { collectBytes } from "../../snapshot/boltfile/test-support.js";
-import { writeBoltFile } from "../../snapshot/boltfile/write.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import type { FastView } from "../../port/fast-paths.ts";
+import type { Backend, Op, View } from "../../port/port.ts";
+import { collectBytes } from "../../snapshot/boltfile/test-support.ts";
+import { writeBoltFile } from "../../snapshot/boltfile/write.ts";
 
 const directories: string[] = [];
 const stores: Backend[] = [];

@@ -1,15 +1,15 @@
-import type { FastBatch, FastView } from "../../port/fast-paths.js";
+import type { FastBatch, FastView } from "../../port/fast-paths.ts";
 import type {
   Coding,
   ExpectedRecords,
   PagesLayout,
   PagesMemory,
   PagesRequest,
-} from "../../port/packed-formats.js";
-import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../../port/port.js";
-import type { Health } from "../lifecycle/health.js";
-import type { ScanThread } from "./scan-thread.js";
-import type { Verification } from "./verification.js";
+} from "../../port/packed-formats.ts";
+import { BackendError, BUCKETS, type Bucket, type ScanRange } from "../../port/port.ts";
+import type { Health } from "../lifecycle/health.ts";
+import type { ScanThread } from "./scan-thread.ts";
+import type { Verification } from "./verification.ts";
 
 export interface ThreadViewOptions {
   readonly scans: ScanThread;

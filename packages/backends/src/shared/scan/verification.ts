@@ -1,7 +1,7 @@
-import { BackendError, type Bucket } from "../../port/port.js";
-import { receivedError } from "../errors/sent-error.js";
-import type { EngineThread } from "../thread/engine-thread.js";
-import type { VerifyMessage } from "./serve-verification.js";
+import { BackendError, type Bucket } from "../../port/port.ts";
+import { receivedError } from "../errors/sent-error.ts";
+import type { EngineThread } from "../thread/engine-thread.ts";
+import type { VerifyMessage } from "./serve-verification.ts";
 
 export interface VerificationOptions {
   /** Buckets that are not yet verified. */

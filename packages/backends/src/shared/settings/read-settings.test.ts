@@ -1,7 +1,7 @@
 import { expect, expectTypeOf, test } from "vitest";
-import { defineEngine } from "../../define/define-engine.js";
-import { loadEngine } from "../../engines/load-engine.js";
-import { readSettings } from "./read-settings.js";
+import { defineEngine } from "../../define/define-engine.ts";
+import { loadEngine } from "../../engines/load-engine.ts";
+import { readSettings } from "./read-settings.ts";
 
 const declared = {
   cache: "64MB",

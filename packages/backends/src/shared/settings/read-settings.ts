@@ -1,4 +1,4 @@
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /** The default value, or a list of choices with the default first. */
 type Setting = string | number | boolean | readonly [string, ...string[]];

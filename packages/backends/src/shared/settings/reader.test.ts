@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test, vi } from "vitest";
-import { DefinedBackend } from "../../define/backend.js";
-import { loadEngine } from "../../engines/load-engine.js";
+import { DefinedBackend } from "../../define/backend.ts";
+import { loadEngine } from "../../engines/load-engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-by-library-"));
 afterAll(() => rmSync(parent, { recursive: true }));

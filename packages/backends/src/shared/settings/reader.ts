@@ -1,5 +1,5 @@
 import { existsSync, readdirSync } from "node:fs";
-import type { Backend, Engine, OpenOptions } from "../../port/port.js";
+import type { Backend, Engine, OpenOptions } from "../../port/port.ts";
 
 /** Who scans and checks a store's files: Kvorum's own readers in `format/`, or the library. */
 export const READER_SETTINGS = { reader: ["direct", "library"] } as const;

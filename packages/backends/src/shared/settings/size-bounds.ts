@@ -1,5 +1,5 @@
-import { BackendError } from "../../port/port.js";
-import { readSettings } from "./read-settings.js";
+import { BackendError } from "../../port/port.ts";
+import { readSettings } from "./read-settings.ts";
 
 type Size = `${number}${"B" | "KiB" | "MiB" | "GiB"}`;
 

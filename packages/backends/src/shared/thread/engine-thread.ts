@@ -1,11 +1,11 @@
 import type { Worker } from "node:worker_threads";
 import { freeMemory } from "@kvorum/base";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
-import { BackendError, type OpenOptions } from "../../port/port.js";
-import { receivedError } from "../errors/sent-error.js";
-import { THREAD_RESOURCE_LIMITS } from "../limits.js";
-import type { Response, Warning } from "./messages.js";
-import { rocksdbModule } from "./rocksdb-module.js";
+import { BackendError, type OpenOptions } from "../../port/port.ts";
+import { receivedError } from "../errors/sent-error.ts";
+import { THREAD_RESOURCE_LIMITS } from "../limits.ts";
+import type { Response, Warning } from "./messages.ts";
+import { rocksdbModule } from "./rocksdb-module.ts";
 
 export interface EngineThreadOptions {
   /** Always a built file, even when run from source: a worker can't run TypeScript. */

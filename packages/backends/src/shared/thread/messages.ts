@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import { type SentError, sentError } from "../errors/sent-error.js";
+import { type SentError, sentError } from "../errors/sent-error.ts";
 
 /** A message to an engine's thread that gets exactly one `Response`, with the same `id`. */
 export type Request<Body> = Body & { readonly id: number };

@@ -1,18 +1,18 @@
-import type { FastView } from "../../port/fast-paths.js";
-import type { PackedRecords, PagesLayout } from "../../port/packed-formats.js";
-import { BackendError, BUCKETS, type Bucket, type ScanBatch } from "../../port/port.js";
-import { packedOf } from "../../shared/scan/packed-batch.js";
-import { ChunkMemory } from "./chunk-memory.js";
-import { BUCKET_HEADER_BYTES, FIRST_DATA_PAGE, FLAG_LEAF, PAGE_HEADER_BYTES } from "./format.js";
+import type { FastView } from "../../port/fast-paths.ts";
+import type { PackedRecords, PagesLayout } from "../../port/packed-formats.ts";
+import { BackendError, BUCKETS, type Bucket, type ScanBatch } from "../../port/port.ts";
+import { packedOf } from "../../shared/scan/packed-batch.ts";
+import { ChunkMemory } from "./chunk-memory.ts";
+import { BUCKET_HEADER_BYTES, FIRST_DATA_PAGE, FLAG_LEAF, PAGE_HEADER_BYTES } from "./format.ts";
 import {
   CHUNK_BYTES_DEFAULT,
   KEY_BYTES_MAX,
   PAGE_SIZE_DEFAULT,
   VALUE_BYTES_MAX,
-} from "./limits.js";
-import { encodeMetaPage } from "./meta.js";
-import { ChunkOutput, TreeWriter } from "./page-writer.js";
-import { type ClosedPage, PageAllocator, TreePacker } from "./tree-packer.js";
+} from "./limits.ts";
+import { encodeMetaPage } from "./meta.ts";
+import { ChunkOutput, TreeWriter } from "./page-writer.ts";
+import { type ClosedPage, PageAllocator, TreePacker } from "./tree-packer.ts";
 
 /** The records to write; a frozen `View` of the port fits. */
 export interface BoltSource {

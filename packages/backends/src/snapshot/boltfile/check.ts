@@ -1,9 +1,9 @@
 import type { File } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
-import { ChildPages } from "./child-pages.js";
-import { FIRST_DATA_PAGE, formatError } from "./format.js";
-import { PROBLEMS_MAX, TREE_LEVELS_MAX } from "./limits.js";
-import type { Meta } from "./meta.js";
+import { BackendError } from "../../port/port.ts";
+import { ChildPages } from "./child-pages.ts";
+import { FIRST_DATA_PAGE, formatError } from "./format.ts";
+import { PROBLEMS_MAX, TREE_LEVELS_MAX } from "./limits.ts";
+import type { Meta } from "./meta.ts";
 import {
   type LeafVisitor,
   type PagePlace,
@@ -11,10 +11,10 @@ import {
   parsePage,
   readBranch,
   visitLeaf,
-} from "./page.js";
-import type { PageReader } from "./page-reader.js";
-import { bucketRoot, openPages, readFreelist } from "./read.js";
-import { type LeafVisit, PageSet } from "./tree-cursor.js";
+} from "./page.ts";
+import type { PageReader } from "./page-reader.ts";
+import { bucketRoot, openPages, readFreelist } from "./read.ts";
+import { type LeafVisit, PageSet } from "./tree-cursor.ts";
 
 export interface BoltCheck {
   /** What is wrong, in the order found; empty for a sound file. At most `PROBLEMS_MAX`. */

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { ChildPages } from "./child-pages.js";
-import { FIRST_DATA_PAGE, PAGE_HEADER_BYTES } from "./format.js";
-import { PageReader } from "./page-reader.js";
-import { readBoltFile } from "./read.js";
+import { ChildPages } from "./child-pages.ts";
+import { FIRST_DATA_PAGE, PAGE_HEADER_BYTES } from "./format.ts";
+import { PageReader } from "./page-reader.ts";
+import { readBoltFile } from "./read.ts";
 import {
   collectBytes,
   collectRecords,
@@ -11,8 +11,8 @@ import {
   type Records,
   sourceOf,
   testSeed,
-} from "./test-support.js";
-import { writeBoltFile } from "./write.js";
+} from "./test-support.ts";
+import { writeBoltFile } from "./write.ts";
 
 const PAGE_SIZE = 512;
 

@@ -3,8 +3,8 @@ import {
   READ_GROUP_BYTES,
   READ_GROUP_PAGES_MAX,
   READ_GROUP_RUNS_MAX,
-} from "./limits.js";
-import type { PageReader } from "./page-reader.js";
+} from "./limits.ts";
+import type { PageReader } from "./page-reader.ts";
 
 /** Consecutive children that are requested together, into one buffer of the reader's pool. */
 interface Group {

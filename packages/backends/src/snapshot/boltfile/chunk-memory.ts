@@ -1,5 +1,5 @@
-import type { PagesMemory } from "../../port/packed-formats.js";
-import { CHUNK_BYTES_DEFAULT } from "./limits.js";
+import type { PagesMemory } from "../../port/packed-formats.ts";
+import { CHUNK_BYTES_DEFAULT } from "./limits.ts";
 
 /**
  * A pool of one stream's chunk buffers, which the receiver returns for reuse. A fresh buffer for

@@ -1,19 +1,19 @@
 import { createPrng } from "@kvorum/base";
 import { beforeAll, describe, expect, test } from "vitest";
-import { BackendError } from "../../port/port.js";
-import { checkBoltFile } from "./check.js";
-import { FLAG_BRANCH, readPageId } from "./format.js";
-import { hashKvOfFile } from "./hash-kv.js";
-import { readBoltFile } from "./read.js";
-import { snapshotStatus } from "./snapshot-status.js";
+import { BackendError } from "../../port/port.ts";
+import { checkBoltFile } from "./check.ts";
+import { FLAG_BRANCH, readPageId } from "./format.ts";
+import { hashKvOfFile } from "./hash-kv.ts";
+import { readBoltFile } from "./read.ts";
+import { snapshotStatus } from "./snapshot-status.ts";
 import {
   collectBytes,
   collectRecords,
   memoryFile,
   randomRecords,
   sourceOf,
-} from "./test-support.js";
-import { writeBoltFile } from "./write.js";
+} from "./test-support.ts";
+import { writeBoltFile } from "./write.ts";
 
 const PAGE = 512;
 let sound: Buffer;

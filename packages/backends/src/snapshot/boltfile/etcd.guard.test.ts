@@ -7,11 +7,11 @@ import { crc32c } from "@kvorum/base/checksum";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { reserveUrl } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { checkBoltFile } from "./check.js";
-import { readBoltFile } from "./read.js";
-import { snapshotStatus } from "./snapshot-status.js";
-import { snapshotStream, snapshotStreamWithin } from "./snapshot-stream.js";
-import { collectBytes, collectRecords, type Records, sourceOf, testSeed } from "./test-support.js";
+import { checkBoltFile } from "./check.ts";
+import { readBoltFile } from "./read.ts";
+import { snapshotStatus } from "./snapshot-status.ts";
+import { snapshotStream, snapshotStreamWithin } from "./snapshot-stream.ts";
+import { collectBytes, collectRecords, type Records, sourceOf, testSeed } from "./test-support.ts";
 
 const tools = findTools();
 if (tools === undefined) {

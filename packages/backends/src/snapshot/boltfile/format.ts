@@ -1,4 +1,4 @@
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /**
  * The byte layout of a bbolt database, little-endian throughout. Page n starts at n * pageSize.

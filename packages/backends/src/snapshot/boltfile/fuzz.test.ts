@@ -1,8 +1,8 @@
 import { compareBytes, createPrng } from "@kvorum/base";
 import { FUZZ_TIMEOUT_MS, fuzz, type IntegerField, type Mutator } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
-import { BackendError, BUCKETS } from "../../port/port.js";
-import { checkBoltFile } from "./check.js";
+import { BackendError, BUCKETS } from "../../port/port.ts";
+import { checkBoltFile } from "./check.ts";
 import {
   decodePageHeader,
   ELEMENT_BYTES,
@@ -11,11 +11,11 @@ import {
   FLAG_FREELIST,
   FLAG_LEAF,
   PAGE_HEADER_BYTES,
-} from "./format.js";
-import { hashKvOfFile } from "./hash-kv.js";
-import { decodeMeta, encodeMetaPage, type Meta } from "./meta.js";
-import { readBoltFile } from "./read.js";
-import { snapshotStatus } from "./snapshot-status.js";
+} from "./format.ts";
+import { hashKvOfFile } from "./hash-kv.ts";
+import { decodeMeta, encodeMetaPage, type Meta } from "./meta.ts";
+import { readBoltFile } from "./read.ts";
+import { snapshotStatus } from "./snapshot-status.ts";
 import {
   type Contents,
   collectBytes,
@@ -24,9 +24,9 @@ import {
   randomRecords,
   sourceOf,
   testData,
-} from "./test-support.js";
-import { verifySnapshotFile } from "./verify-snapshot.js";
-import { writeBoltFile } from "./write.js";
+} from "./test-support.ts";
+import { verifySnapshotFile } from "./verify-snapshot.ts";
+import { writeBoltFile } from "./write.ts";
 
 interface Sample {
   readonly bytes: Buffer;

@@ -1,10 +1,10 @@
 import { asBuffer, bytesToLatin1, type File } from "@kvorum/base";
-import { packedOf } from "../../shared/scan/packed-batch.js";
-import { formatError } from "./format.js";
-import { KeyMap } from "./key-map.js";
-import { type BoltFile, readBoltFile } from "./read.js";
-import { mainRevision, RevisionReader } from "./revision-reader.js";
-import { RunCrc } from "./snapshot-status.js";
+import { packedOf } from "../../shared/scan/packed-batch.ts";
+import { formatError } from "./format.ts";
+import { KeyMap } from "./key-map.ts";
+import { type BoltFile, readBoltFile } from "./read.ts";
+import { mainRevision, RevisionReader } from "./revision-reader.ts";
+import { RunCrc } from "./snapshot-status.ts";
 
 const MAIN_REVISION_BYTES = 8;
 const BUCKET_NAME = Buffer.from("key");

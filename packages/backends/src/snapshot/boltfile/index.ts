@@ -1,20 +1,20 @@
 /** etcd's db file (bbolt pages) as a format: read, checked and bulk-written as streams. */
-export type { BoltSource, WriteBoltOptions } from "./build-pages.js";
-export { ChunkMemory } from "./chunk-memory.js";
-export { type FileHash, hashKvOfFile } from "./hash-kv.js";
-export type { BoundedBucket, RecordSizeClass } from "./page-bound.js";
-export { readFully } from "./page-reader.js";
-export { type BoltFile, type ReadBoltOptions, readBoltFile } from "./read.js";
-export { type SnapshotStatus, snapshotStatus } from "./snapshot-status.js";
+export type { BoltSource, WriteBoltOptions } from "./build-pages.ts";
+export { ChunkMemory } from "./chunk-memory.ts";
+export { type FileHash, hashKvOfFile } from "./hash-kv.ts";
+export type { BoundedBucket, RecordSizeClass } from "./page-bound.ts";
+export { readFully } from "./page-reader.ts";
+export { type BoltFile, type ReadBoltOptions, readBoltFile } from "./read.ts";
+export { type SnapshotStatus, snapshotStatus } from "./snapshot-status.ts";
 export {
   SNAPSHOT_HASH_BYTES,
   snapshotFileStream,
   snapshotStream,
   snapshotStreamWithin,
-} from "./snapshot-stream.js";
+} from "./snapshot-stream.ts";
 export {
   type VerifiedSnapshot,
   type VerifySnapshotOptions,
   verifySnapshotFile,
-} from "./verify-snapshot.js";
-export { type BoltStream, writeBoltFileTo } from "./write.js";
+} from "./verify-snapshot.ts";
+export { type BoltStream, writeBoltFileTo } from "./write.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { KeyMap, keyText } from "./key-map.js";
+import { KeyMap, keyText } from "./key-map.ts";
 
 test("long keys are told apart, and not kept", () => {
   const [a, b] = ["a", "b"].map((last) => keyText(Buffer.from(last.padStart(20_000)), 0, 20_000));

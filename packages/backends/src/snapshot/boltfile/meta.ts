@@ -7,8 +7,8 @@ import {
   readPageId,
   VERSION,
   writePageHeader,
-} from "./format.js";
-import { PAGE_SIZE_MAX, PAGE_SIZE_MIN } from "./limits.js";
+} from "./format.ts";
+import { PAGE_SIZE_MAX, PAGE_SIZE_MIN } from "./limits.ts";
 
 /** A meta page's contents: where the tree starts and how long the file is. */
 export interface Meta {

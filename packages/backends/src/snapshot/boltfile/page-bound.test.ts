@@ -1,8 +1,8 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { checkBoltFile } from "./check.js";
-import { type RecordSizeClass, treePagesMax, worthwhileBound } from "./page-bound.js";
-import { readBoltFile } from "./read.js";
+import { checkBoltFile } from "./check.ts";
+import { type RecordSizeClass, treePagesMax, worthwhileBound } from "./page-bound.ts";
+import { readBoltFile } from "./read.ts";
 import {
   type Contents,
   collectBytes,
@@ -10,9 +10,9 @@ import {
   memoryFile,
   sourceOf,
   testSeed,
-} from "./test-support.js";
-import { PageAllocator, TreePacker } from "./tree-packer.js";
-import { writeBoltFile, writeBoltFileWithin } from "./write.js";
+} from "./test-support.ts";
+import { PageAllocator, TreePacker } from "./tree-packer.ts";
+import { writeBoltFile, writeBoltFileWithin } from "./write.ts";
 
 const KEY_BYTES = 18;
 

@@ -1,6 +1,6 @@
-import type { Bucket } from "../../port/port.js";
-import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.js";
-import { BOUND_WORTH_BYTES, LEAF_EMPTY_SHARE_MAX } from "./limits.js";
+import type { Bucket } from "../../port/port.ts";
+import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.ts";
+import { BOUND_WORTH_BYTES, LEAF_EMPTY_SHARE_MAX } from "./limits.ts";
 
 /** Some records of a bucket; only the sums of all count. */
 export interface RecordSizeClass {

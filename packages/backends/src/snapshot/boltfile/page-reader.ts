@@ -1,8 +1,8 @@
 import type { File } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
-import { ChunkMemory } from "./chunk-memory.js";
-import { FIRST_DATA_PAGE, formatError, PAGE_HEADER_BYTES } from "./format.js";
-import { PAGE_BYTES_MAX, READ_AHEAD_PAGE_BYTES_MAX, READ_GROUP_BYTES } from "./limits.js";
+import { BackendError } from "../../port/port.ts";
+import { ChunkMemory } from "./chunk-memory.ts";
+import { FIRST_DATA_PAGE, formatError, PAGE_HEADER_BYTES } from "./format.ts";
+import { PAGE_BYTES_MAX, READ_AHEAD_PAGE_BYTES_MAX, READ_GROUP_BYTES } from "./limits.ts";
 
 export interface PageReaderOptions {
   readonly pageSize: number;

@@ -1,6 +1,6 @@
 import { asBuffer } from "@kvorum/base";
-import type { PackedRecords } from "../../port/packed-formats.js";
-import type { ChunkMemory } from "./chunk-memory.js";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import type { ChunkMemory } from "./chunk-memory.ts";
 import {
   ELEMENT_BYTES,
   ELEMENT_IS_BUCKET,
@@ -9,8 +9,8 @@ import {
   PAGE_HEADER_BYTES,
   writePageHeader,
   writePageId,
-} from "./format.js";
-import type { ClosedPage } from "./tree-packer.js";
+} from "./format.ts";
+import type { ClosedPage } from "./tree-packer.ts";
 
 /**
  * The file being written. Pages are appended to fixed-size chunks, and a chunk is handed over when

@@ -9,8 +9,8 @@ import {
   PAGE_HEADER_BYTES,
   pageTypeName,
   readPageId,
-} from "./format.js";
-import { KEY_BYTES_MAX } from "./limits.js";
+} from "./format.ts";
+import { KEY_BYTES_MAX } from "./limits.ts";
 
 /** A page's location in the tree, for messages and for the key bounds of its ancestors. */
 export interface PagePlace {

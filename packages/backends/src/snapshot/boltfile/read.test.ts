@@ -1,8 +1,8 @@
 import { crc32c } from "@kvorum/base/checksum";
 import { describe, expect, test } from "vitest";
-import { checkBoltFile } from "./check.js";
-import { readBoltFile } from "./read.js";
-import { collectRecords, memoryFile, testData } from "./test-support.js";
+import { checkBoltFile } from "./check.ts";
+import { readBoltFile } from "./read.ts";
+import { collectRecords, memoryFile, testData } from "./test-support.ts";
 
 /** Written by bbolt 1.5.0 in three transactions with deletions; checksums taken by it too. */
 interface Expected {

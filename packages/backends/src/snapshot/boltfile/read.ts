@@ -1,7 +1,7 @@
 import type { File } from "@kvorum/base";
-import type { FastBatch } from "../../port/fast-paths.js";
-import { BatchMemory } from "../../shared/scan/batch-memory.js";
-import { PackedBatch, PackedBuilder } from "../../shared/scan/packed-batch.js";
+import type { FastBatch } from "../../port/fast-paths.ts";
+import { BatchMemory } from "../../shared/scan/batch-memory.ts";
+import { PackedBatch, PackedBuilder } from "../../shared/scan/packed-batch.ts";
 import {
   BUCKET_HEADER_BYTES,
   decodePageHeader,
@@ -11,12 +11,12 @@ import {
   PAGE_HEADER_BYTES,
   pageTypeName,
   readPageId,
-} from "./format.js";
-import { BUCKETS_MAX, PAGE_SIZE_MAX, PAGES_MAX } from "./limits.js";
-import { decodeMeta, type Meta, type MetaResult, pageSizes } from "./meta.js";
-import { type PagePlace, parsePage, visitLeaf } from "./page.js";
-import { PageReader, readFully } from "./page-reader.js";
-import { type LeafVisit, TreeCursor } from "./tree-cursor.js";
+} from "./format.ts";
+import { BUCKETS_MAX, PAGE_SIZE_MAX, PAGES_MAX } from "./limits.ts";
+import { decodeMeta, type Meta, type MetaResult, pageSizes } from "./meta.ts";
+import { type PagePlace, parsePage, visitLeaf } from "./page.ts";
+import { PageReader, readFully } from "./page-reader.ts";
+import { type LeafVisit, TreeCursor } from "./tree-cursor.ts";
 
 export interface ReadBoltOptions {
   /**

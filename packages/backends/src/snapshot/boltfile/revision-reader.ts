@@ -1,6 +1,6 @@
 import { varintEnd, varintValue } from "@kvorum/base";
-import { formatError } from "./format.js";
-import { keyText } from "./key-map.js";
+import { formatError } from "./format.ts";
+import { keyText } from "./key-map.ts";
 
 const REVISION_BYTES = 17;
 const TOMBSTONE_MARK = 0x74;

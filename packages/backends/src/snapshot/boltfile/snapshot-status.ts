@@ -1,12 +1,12 @@
 import type { File } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import { BackendError } from "../../port/port.js";
-import { checkBoltFile } from "./check.js";
-import { KeyMap } from "./key-map.js";
-import type { LeafVisitor } from "./page.js";
-import { nestedBucket, readBoltFile } from "./read.js";
-import { RevisionReader } from "./revision-reader.js";
-import type { LeafVisit } from "./tree-cursor.js";
+import { BackendError } from "../../port/port.ts";
+import { checkBoltFile } from "./check.ts";
+import { KeyMap } from "./key-map.ts";
+import type { LeafVisitor } from "./page.ts";
+import { nestedBucket, readBoltFile } from "./read.ts";
+import { RevisionReader } from "./revision-reader.ts";
+import type { LeafVisit } from "./tree-cursor.ts";
 
 /** What `etcdutl snapshot status` reports. */
 export interface SnapshotStatus {

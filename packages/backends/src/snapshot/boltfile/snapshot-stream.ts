@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
 import type { File } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
-import type { BoltSource, WriteBoltOptions } from "./build-pages.js";
-import { ChunkMemory } from "./chunk-memory.js";
-import { CHUNK_BYTES_DEFAULT } from "./limits.js";
-import type { BoundedBucket } from "./page-bound.js";
-import { readFully } from "./page-reader.js";
-import { type BoltStream, writeBoltFile, writeBoltFileWithin } from "./write.js";
+import { BackendError } from "../../port/port.ts";
+import type { BoltSource, WriteBoltOptions } from "./build-pages.ts";
+import { ChunkMemory } from "./chunk-memory.ts";
+import { CHUNK_BYTES_DEFAULT } from "./limits.ts";
+import type { BoundedBucket } from "./page-bound.ts";
+import { readFully } from "./page-reader.ts";
+import { type BoltStream, writeBoltFile, writeBoltFileWithin } from "./write.ts";
 
 /** Bytes of the hash that ends a snapshot file. */
 export const SNAPSHOT_HASH_BYTES = 32;

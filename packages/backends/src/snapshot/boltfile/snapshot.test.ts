@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import { describe, expect, test } from "vitest";
-import { RevisionReader } from "./revision-reader.js";
-import { snapshotStatus } from "./snapshot-status.js";
-import { snapshotStream } from "./snapshot-stream.js";
-import { collectBytes, memoryFile, sourceOf, testData } from "./test-support.js";
-import { verifySnapshotFile } from "./verify-snapshot.js";
+import { RevisionReader } from "./revision-reader.ts";
+import { snapshotStatus } from "./snapshot-status.ts";
+import { snapshotStream } from "./snapshot-stream.ts";
+import { collectBytes, memoryFile, sourceOf, testData } from "./test-support.ts";
+import { verifySnapshotFile } from "./verify-snapshot.ts";
 
 describe("status of snapshots that etcd saved equals etcdutl's", () => {
   test.each([

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { gunzipSync } from "node:zlib";
 import { compareBytes, type File, type Prng } from "@kvorum/base";
-import type { Bucket, ScanBatch } from "../../port/port.js";
-import type { BoltSource } from "./build-pages.js";
-import type { BoltStream } from "./write.js";
+import type { Bucket, ScanBatch } from "../../port/port.ts";
+import type { BoltSource } from "./build-pages.ts";
+import type { BoltStream } from "./write.ts";
 
 /** Helpers of this folder's tests; nothing else imports them. */
 export type Records = [Buffer, Buffer][];

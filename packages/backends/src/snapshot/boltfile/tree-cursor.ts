@@ -1,8 +1,8 @@
-import { ChildPages } from "./child-pages.js";
-import { formatError } from "./format.js";
-import { TREE_LEVELS_MAX } from "./limits.js";
-import { type Branch, type PagePlace, type ParsedPage, parsePage, readBranch } from "./page.js";
-import type { PageReader } from "./page-reader.js";
+import { ChildPages } from "./child-pages.ts";
+import { formatError } from "./format.ts";
+import { TREE_LEVELS_MAX } from "./limits.ts";
+import { type Branch, type PagePlace, type ParsedPage, parsePage, readBranch } from "./page.ts";
+import type { PageReader } from "./page-reader.ts";
 
 /** One leaf of a tree and the place at which it stands. */
 export interface LeafVisit {

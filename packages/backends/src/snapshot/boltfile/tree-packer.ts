@@ -1,6 +1,6 @@
-import type { PackedRecords } from "../../port/packed-formats.js";
-import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.js";
-import { LEAF_EMPTY_SHARE_MAX } from "./limits.js";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import { ELEMENT_BYTES, PAGE_HEADER_BYTES } from "./format.ts";
+import { LEAF_EMPTY_SHARE_MAX } from "./limits.ts";
 
 /** Hands out page ids in file order. */
 export class PageAllocator {

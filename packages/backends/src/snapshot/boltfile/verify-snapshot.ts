@@ -1,10 +1,10 @@
 import { createHash } from "node:crypto";
 import type { File } from "@kvorum/base";
-import { BackendError } from "../../port/port.js";
-import { ChunkMemory } from "./chunk-memory.js";
-import { CHUNK_BYTES_DEFAULT, PAGE_SIZE_MIN } from "./limits.js";
-import { readFully } from "./page-reader.js";
-import { readChunks, SNAPSHOT_HASH_BYTES } from "./snapshot-stream.js";
+import { BackendError } from "../../port/port.ts";
+import { ChunkMemory } from "./chunk-memory.ts";
+import { CHUNK_BYTES_DEFAULT, PAGE_SIZE_MIN } from "./limits.ts";
+import { readFully } from "./page-reader.ts";
+import { readChunks, SNAPSHOT_HASH_BYTES } from "./snapshot-stream.ts";
 
 export interface VerifySnapshotOptions {
   /** Accept a file without a hash, and one whose hash does not match. */

@@ -1,10 +1,10 @@
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { BUCKETS } from "../../port/port.js";
-import type { WriteBoltOptions } from "./build-pages.js";
-import { checkBoltFile } from "./check.js";
-import { readBoltFile } from "./read.js";
-import { snapshotFileStream } from "./snapshot-stream.js";
+import { BUCKETS } from "../../port/port.ts";
+import type { WriteBoltOptions } from "./build-pages.ts";
+import { checkBoltFile } from "./check.ts";
+import { readBoltFile } from "./read.ts";
+import { snapshotFileStream } from "./snapshot-stream.ts";
 import {
   type Contents,
   collectBytes,
@@ -13,9 +13,9 @@ import {
   randomRecords,
   sourceOf,
   testSeed,
-} from "./test-support.js";
-import { verifySnapshotFile } from "./verify-snapshot.js";
-import { writeBoltFile, writeBoltFileTo } from "./write.js";
+} from "./test-support.ts";
+import { verifySnapshotFile } from "./verify-snapshot.ts";
+import { writeBoltFile, writeBoltFileTo } from "./write.ts";
 
 /** Writes, checks and reads back; returns the bytes. */
 async function roundTrip(contents: Contents, options: WriteBoltOptions = {}): Promise<Buffer> {

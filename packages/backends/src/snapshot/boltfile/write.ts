@@ -1,6 +1,6 @@
 import type { File } from "@kvorum/base";
-import type { PagesLayout } from "../../port/packed-formats.js";
-import { BackendError } from "../../port/port.js";
+import type { PagesLayout } from "../../port/packed-formats.ts";
+import { BackendError } from "../../port/port.ts";
 import {
   type BoltSource,
   type BuildOptions,
@@ -9,9 +9,9 @@ import {
   metaPages,
   planLayout,
   type WriteBoltOptions,
-} from "./build-pages.js";
-import type { ChunkMemory } from "./chunk-memory.js";
-import { type BoundedBucket, worthwhileBound } from "./page-bound.js";
+} from "./build-pages.ts";
+import type { ChunkMemory } from "./chunk-memory.ts";
+import { type BoundedBucket, worthwhileBound } from "./page-bound.ts";
 
 /** The bytes of a file, produced in order and once. */
 export interface BoltStream {

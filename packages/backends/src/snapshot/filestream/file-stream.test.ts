@@ -1,12 +1,12 @@
 import { createPrng } from "@kvorum/base";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import type { SentFile } from "../../port/packed-formats.js";
-import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { bytesOf, sourceOf } from "../recordstream/test-stream.js";
-import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES } from "./format.js";
-import { readPieces } from "./read-pieces.js";
-import { endMark, writePieces } from "./write-pieces.js";
+import type { SentFile } from "../../port/packed-formats.ts";
+import { ChunkMemory } from "../boltfile/chunk-memory.ts";
+import { bytesOf, sourceOf } from "../recordstream/test-stream.ts";
+import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES } from "./format.ts";
+import { readPieces } from "./read-pieces.ts";
+import { endMark, writePieces } from "./write-pieces.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 

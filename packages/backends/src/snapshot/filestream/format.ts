@@ -1,6 +1,6 @@
 import { crc32c } from "@kvorum/base/checksum";
-import type { FileOwner } from "../../port/packed-formats.js";
-import { corruptStream } from "../recordstream/format.js";
+import type { FileOwner } from "../../port/packed-formats.ts";
+import { corruptStream } from "../recordstream/format.ts";
 
 /**
  * The wire format in which members with the same engine send a store's files: one file after

@@ -1,7 +1,7 @@
-import type { FileOwner } from "../../port/packed-formats.js";
-import type { ByteSource } from "../recordstream/byte-source.js";
-import { corruptStream } from "../recordstream/format.js";
-import { FILE_NAME, isWhole, PIECE_HEADER_BYTES, readHeader } from "./format.js";
+import type { FileOwner } from "../../port/packed-formats.ts";
+import type { ByteSource } from "../recordstream/byte-source.ts";
+import { corruptStream } from "../recordstream/format.ts";
+import { FILE_NAME, isWhole, PIECE_HEADER_BYTES, readHeader } from "./format.ts";
 
 /** A part of a file. The first one has position 0, and each further one follows the one before. */
 export interface FilePiece {

@@ -1,8 +1,8 @@
-import type { SentFile } from "../../port/packed-formats.js";
-import { BackendError } from "../../port/port.js";
-import type { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { ChunkOutput } from "../boltfile/page-writer.js";
-import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES, sealPiece } from "./format.js";
+import type { SentFile } from "../../port/packed-formats.ts";
+import { BackendError } from "../../port/port.ts";
+import type { ChunkMemory } from "../boltfile/chunk-memory.ts";
+import { ChunkOutput } from "../boltfile/page-writer.ts";
+import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES, sealPiece } from "./format.ts";
 
 /**
  * Encodes files as a file stream, without the end mark, in buffers that `memory` can reuse. Each

@@ -1,4 +1,4 @@
-import { BackendError } from "../../port/port.js";
+import { BackendError } from "../../port/port.ts";
 
 /** Bytes that arrive. */
 export interface ByteSource {

@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import type { Coding } from "../../port/packed-formats.js";
-import type { Op } from "../../port/port.js";
-import { codecOf } from "./codings.js";
-import { readBlocks } from "./read-blocks.js";
-import { recordStream } from "./record-stream.js";
-import { bytesOf, sourceOf } from "./test-stream.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import type { Coding } from "../../port/packed-formats.ts";
+import type { Op } from "../../port/port.ts";
+import { codecOf } from "./codings.ts";
+import { readBlocks } from "./read-blocks.ts";
+import { recordStream } from "./record-stream.ts";
+import { bytesOf, sourceOf } from "./test-stream.ts";
 
 /** A block each: a large one, one that can't be compressed, and a small one. */
 const VALUES = [Buffer.alloc(2_000_000, "pod"), noise(2_000_000, 1), Buffer.alloc(500, "node")];

@@ -1,6 +1,6 @@
 import * as zlib from "node:zlib";
 import { zlibCall } from "@kvorum/base/node";
-import type { Coding } from "../../port/packed-formats.js";
+import type { Coding } from "../../port/packed-formats.ts";
 
 export function allowsSealed(coding: Coding): boolean {
   return coding.endsWith("+sealed");

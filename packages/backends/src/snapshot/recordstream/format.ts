@@ -1,7 +1,7 @@
-import type { FastBatch } from "../../port/fast-paths.js";
-import { BackendError, type Bucket } from "../../port/port.js";
-import { BUCKET_IDS } from "../../shared/checksum/bucket-id.js";
-import { codecWith } from "./codings.js";
+import type { FastBatch } from "../../port/fast-paths.ts";
+import { BackendError, type Bucket } from "../../port/port.ts";
+import { BUCKET_IDS } from "../../shared/checksum/bucket-id.ts";
+import { codecWith } from "./codings.ts";
 
 /**
  * The wire format in which members send a view's records: blocks of about a megabyte, each of one

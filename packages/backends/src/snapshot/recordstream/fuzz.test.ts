@@ -1,20 +1,20 @@
 import { crc32c } from "@kvorum/base/checksum";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { BackendError } from "../../port/port.js";
-import { BUCKET_IDS } from "../../shared/checksum/bucket-id.js";
+import { BackendError } from "../../port/port.ts";
+import { BUCKET_IDS } from "../../shared/checksum/bucket-id.ts";
 import {
   CHECKSUM_BYTES,
   compressSealed,
   writeSealed,
-} from "../../shared/checksum/record-checksum.js";
-import { textOf } from "../../shared/compression/test-values.js";
-import { randomRecords } from "../boltfile/test-support.js";
-import { FILE_NAME, PIECE_HEADER_BYTES, sealPiece } from "../filestream/format.js";
-import { readPieces } from "../filestream/read-pieces.js";
-import { endMark, waitMark } from "../filestream/write-pieces.js";
-import type { ByteSource } from "./byte-source.js";
-import { codecOf } from "./codings.js";
+} from "../../shared/checksum/record-checksum.ts";
+import { textOf } from "../../shared/compression/test-values.ts";
+import { randomRecords } from "../boltfile/test-support.ts";
+import { FILE_NAME, PIECE_HEADER_BYTES, sealPiece } from "../filestream/format.ts";
+import { readPieces } from "../filestream/read-pieces.ts";
+import { endMark, waitMark } from "../filestream/write-pieces.ts";
+import type { ByteSource } from "./byte-source.ts";
+import { codecOf } from "./codings.ts";
 import {
   BLOCK_HEADER_BYTES,
   CHECKED_HEADER_BYTES,
@@ -24,9 +24,9 @@ import {
   END_BYTES,
   END_MARK,
   writeHeader,
-} from "./format.js";
-import { readBlocks } from "./read-blocks.js";
-import { sourceOf } from "./test-stream.js";
+} from "./format.ts";
+import { readBlocks } from "./read-blocks.ts";
+import { sourceOf } from "./test-stream.ts";
 
 // The two streams in which a member gets a snapshot from Kvorum. A backup's base is one of records.
 

@@ -1,11 +1,11 @@
 import { freeMemory, messageOf } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import type { PackedRecords } from "../../port/packed-formats.js";
-import type { Bucket } from "../../port/port.js";
-import { BUCKET_NAMES } from "../../shared/checksum/bucket-id.js";
-import { PackedBatch } from "../../shared/scan/packed-batch.js";
-import type { ByteSource } from "./byte-source.js";
-import { codecWith } from "./codings.js";
+import type { PackedRecords } from "../../port/packed-formats.ts";
+import type { Bucket } from "../../port/port.ts";
+import { BUCKET_NAMES } from "../../shared/checksum/bucket-id.ts";
+import { PackedBatch } from "../../shared/scan/packed-batch.ts";
+import type { ByteSource } from "./byte-source.ts";
+import { codecWith } from "./codings.ts";
 import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,
@@ -17,8 +17,8 @@ import {
   LENGTHS_BYTES,
   type RecordBlock,
   readHeader,
-} from "./format.js";
-import { Unsealer } from "./unsealer.js";
+} from "./format.ts";
+import { Unsealer } from "./unsealer.ts";
 
 /**
  * Blocks that are prefetched and decompressed while the caller works on one. Source: half of the

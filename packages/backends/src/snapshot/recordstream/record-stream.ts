@@ -1,7 +1,7 @@
-import type { FastView } from "../../port/fast-paths.js";
-import type { Coding } from "../../port/packed-formats.js";
-import { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { writeBlocks } from "./write-blocks.js";
+import type { FastView } from "../../port/fast-paths.ts";
+import type { Coding } from "../../port/packed-formats.ts";
+import { ChunkMemory } from "../boltfile/chunk-memory.ts";
+import { writeBlocks } from "./write-blocks.ts";
 
 /** The bytes of a stream, whose length nobody knows in advance. To be iterated once. */
 export interface RecordStream {

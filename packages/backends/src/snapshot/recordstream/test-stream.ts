@@ -1,5 +1,5 @@
-import type { ByteSource } from "./byte-source.js";
-import type { RecordStream } from "./record-stream.js";
+import type { ByteSource } from "./byte-source.ts";
+import type { RecordStream } from "./record-stream.ts";
 
 /** All of a stream, whose memory is given back chunk by chunk, as a sender does it. */
 export async function bytesOf({ chunks, memory }: RecordStream): Promise<Buffer> {

@@ -3,22 +3,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import { loadEngine } from "../../engines/load-engine.js";
-import type { FastEngine } from "../../port/fast-paths.js";
-import type { Coding } from "../../port/packed-formats.js";
-import type { Op } from "../../port/port.js";
-import { BUCKET_IDS } from "../../shared/checksum/bucket-id.js";
+import { loadEngine } from "../../engines/load-engine.ts";
+import type { FastEngine } from "../../port/fast-paths.ts";
+import type { Coding } from "../../port/packed-formats.ts";
+import type { Op } from "../../port/port.ts";
+import { BUCKET_IDS } from "../../shared/checksum/bucket-id.ts";
 import {
   CHECKSUM_BYTES,
   compressSealed,
   writeSealed,
-} from "../../shared/checksum/record-checksum.js";
-import { packOps, unpackOps } from "../../shared/commit/packed-ops.js";
-import { textOf } from "../../shared/compression/test-values.js";
-import { readBlocks } from "./read-blocks.js";
-import { recordStream } from "./record-stream.js";
-import { bytesOf, sourceOf } from "./test-stream.js";
-import { Unsealer } from "./unsealer.js";
+} from "../../shared/checksum/record-checksum.ts";
+import { packOps, unpackOps } from "../../shared/commit/packed-ops.ts";
+import { textOf } from "../../shared/compression/test-values.ts";
+import { readBlocks } from "./read-blocks.ts";
+import { recordStream } from "./record-stream.ts";
+import { bytesOf, sourceOf } from "./test-stream.ts";
+import { Unsealer } from "./unsealer.ts";
 
 const put = (main: number, value: Buffer) =>
   ({ bucket: "key", key: revisionKey(main, 0), value }) as const;

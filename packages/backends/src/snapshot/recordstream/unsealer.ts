@@ -1,9 +1,9 @@
-import { BackendError, type ScanBatch } from "../../port/port.js";
-import { CheckedBuilder } from "../../shared/checksum/checked-builder.js";
-import { CHECKSUM_BYTES, readUint32 } from "../../shared/checksum/record-checksum.js";
-import { BatchMemory } from "../../shared/scan/batch-memory.js";
-import { PackedBatch } from "../../shared/scan/packed-batch.js";
-import { corruptStream, type RecordBlock } from "./format.js";
+import { BackendError, type ScanBatch } from "../../port/port.ts";
+import { CheckedBuilder } from "../../shared/checksum/checked-builder.ts";
+import { CHECKSUM_BYTES, readUint32 } from "../../shared/checksum/record-checksum.ts";
+import { BatchMemory } from "../../shared/scan/batch-memory.ts";
+import { PackedBatch } from "../../shared/scan/packed-batch.ts";
+import { corruptStream, type RecordBlock } from "./format.ts";
 
 /**
  * Decompresses and verifies revisions that arrive in their stored encoding. The index needs the

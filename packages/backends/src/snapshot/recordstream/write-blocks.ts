@@ -1,12 +1,12 @@
 import { asBuffer, freeMemory } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import type { Coding, PackedRecords } from "../../port/packed-formats.js";
-import { BUCKETS, type View } from "../../port/port.js";
-import { BUCKET_IDS } from "../../shared/checksum/bucket-id.js";
-import { packedOf } from "../../shared/scan/packed-batch.js";
-import type { ChunkMemory } from "../boltfile/chunk-memory.js";
-import { ChunkOutput } from "../boltfile/page-writer.js";
-import { type Codec, codecOf } from "./codings.js";
+import type { Coding, PackedRecords } from "../../port/packed-formats.ts";
+import { BUCKETS, type View } from "../../port/port.ts";
+import { BUCKET_IDS } from "../../shared/checksum/bucket-id.ts";
+import { packedOf } from "../../shared/scan/packed-batch.ts";
+import type { ChunkMemory } from "../boltfile/chunk-memory.ts";
+import { ChunkOutput } from "../boltfile/page-writer.ts";
+import { type Codec, codecOf } from "./codings.ts";
 import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,
@@ -17,7 +17,7 @@ import {
   END_MARK,
   LENGTHS_BYTES,
   writeHeader,
-} from "./format.js";
+} from "./format.ts";
 
 /**
  * Encodes the records of all buckets as a stream of blocks, in buffers that `memory` can reuse.

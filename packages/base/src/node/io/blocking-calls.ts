@@ -4,11 +4,11 @@ import type { MakeDirectoryOptions, RmOptions, Stats, StatsFs } from "node:fs";
 import promises from "node:fs/promises";
 import { promisify } from "node:util";
 import type { BrotliOptions, ZlibOptions, ZstdOptions } from "node:zlib";
-import { asBuffer } from "../../bytes.js";
-import { loadFallocate } from "../native-calls.js";
-import type { IoThreads } from "./io-threads.js";
-import type { Call } from "./protocol.js";
-import { asStats, ThreadFile } from "./thread-file.js";
+import { asBuffer } from "../../bytes.ts";
+import { loadFallocate } from "../native-calls.ts";
+import type { IoThreads } from "./io-threads.ts";
+import type { Call } from "./protocol.ts";
+import { asStats, ThreadFile } from "./thread-file.ts";
 
 /** The part of Node's `FileHandle` that both kinds of files have. */
 export interface FileHandle {

@@ -1,5 +1,5 @@
 import { MessageChannel, receiveMessageOnPort, type Worker } from "node:worker_threads";
-import { startThread } from "../threads.js";
+import { startThread } from "../threads.ts";
 import {
   type Call,
   detached,
@@ -7,7 +7,7 @@ import {
   type Outcome,
   SHARED_BYTES,
   State,
-} from "./protocol.js";
+} from "./protocol.ts";
 
 /** The event loop's side of one IO thread. Each request must settle before the next is made. */
 export class IoThread {

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { fileSystemSuite } from "../../sim/test-file-system.js";
-import { nodeFileSystem } from "../file-system.js";
-import { loadFallocate } from "../native-calls.js";
-import { fallocate, open, zlibCall } from "./blocking-calls.js";
-import { useIoThreads } from "./io-threads.js";
-import { SHARED_BYTES } from "./protocol.js";
+import { fileSystemSuite } from "../../sim/test-file-system.ts";
+import { nodeFileSystem } from "../file-system.ts";
+import { loadFallocate } from "../native-calls.ts";
+import { fallocate, open, zlibCall } from "./blocking-calls.ts";
+import { useIoThreads } from "./io-threads.ts";
+import { SHARED_BYTES } from "./protocol.ts";
 
 const base = mkdtempSync(join(tmpdir(), "kvorum-io-"));
 const workers = new Set<Worker>();

@@ -1,7 +1,7 @@
-import type { Timer } from "../../clock.js";
-import { nodeClock } from "../clock.js";
-import { routeCalls } from "./blocking-calls.js";
-import { IoThread } from "./io-thread.js";
+import type { Timer } from "../../clock.ts";
+import { nodeClock } from "../clock.ts";
+import { routeCalls } from "./blocking-calls.ts";
+import { IoThread } from "./io-thread.ts";
 
 /** Source: the size of Node's pool, for which the limits of the member's background work are set. */
 const THREADS_MAX = 4;

@@ -1,8 +1,8 @@
 // The script of an IO thread. It never returns to its event loop.
 import { readSync, realpathSync, writeSync } from "node:fs";
 import { receiveMessageOnPort, workerData } from "node:worker_threads";
-import { loadFallocate } from "../native-calls.js";
-import { type Call, detached, type IoThreadData, type Outcome, State } from "./protocol.js";
+import { loadFallocate } from "../native-calls.ts";
+import { type Call, detached, type IoThreadData, type Outcome, State } from "./protocol.ts";
 
 const { port, state, write, bytes } = workerData as IoThreadData;
 

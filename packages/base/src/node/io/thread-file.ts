@@ -1,8 +1,8 @@
 import { Stats } from "node:fs";
-import type { FileHandle } from "./blocking-calls.js";
-import type { IoThread } from "./io-thread.js";
-import type { IoThreads } from "./io-threads.js";
-import { SHARED_BYTES } from "./protocol.js";
+import type { FileHandle } from "./blocking-calls.ts";
+import type { IoThread } from "./io-thread.ts";
+import type { IoThreads } from "./io-threads.ts";
+import { SHARED_BYTES } from "./protocol.ts";
 
 /** A descriptor whose calls run in the IO threads. It behaves like Node's `FileHandle`. */
 export class ThreadFile implements FileHandle {

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { DerTag, derChildren, readDer } from "../../pem/der.js";
+import { DerTag, derChildren, readDer } from "../../pem/der.ts";
 
 /** The role in which a certificate is presented, by the name of its extended key usage. */
 export type Purpose = "serverAuth" | "clientAuth";

@@ -9,7 +9,7 @@ import {
   type Purpose,
   parseCertificates,
   pathLengthOf,
-} from "./certificate-fields.js";
+} from "./certificate-fields.ts";
 
 /**
  * Verdicts of OpenSSL that get a second look, if a CA in the CA file signed the certificate itself.

@@ -1,6 +1,6 @@
 import type { PeerCertificate } from "node:tls";
 import { expect, test } from "vitest";
-import { checkServerName } from "./server-name.js";
+import { checkServerName } from "./server-name.ts";
 
 function verdict(host: string, subjectaltname: string | undefined, CN = "other") {
   const certificate = { subjectaltname, subject: { CN } } as PeerCertificate;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { systemTrustContext } from "./system-trust.js";
+import { systemTrustContext } from "./system-trust.ts";
 
 // No test can sign with one of Node's CAs, so this looks at what a context is given.
 test.each([

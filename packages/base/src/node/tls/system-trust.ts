@@ -8,8 +8,8 @@ import {
   type SecureContextOptions,
 } from "node:tls";
 import { isDeepStrictEqual } from "node:util";
-import { systemCode } from "../../system-code.js";
-import { asTrustAnchors } from "./trust-anchors.js";
+import { systemCode } from "../../system-code.ts";
+import { asTrustAnchors } from "./trust-anchors.ts";
 
 /** The first of these files counts, and all directories. Source: Go's crypto/x509/root_linux.go. */
 const FILES = [

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { systemCode, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { ConformanceContext } from "../../context.js";
-import type { Child } from "../../process/child.js";
+import type { ConformanceContext } from "../../context.ts";
+import type { Child } from "../../process/child.ts";
 import {
   type Cost,
   Ledger,
@@ -11,7 +11,7 @@ import {
   startWriter,
   type WriterReport,
   writtenBytesOf,
-} from "./round.js";
+} from "./round.ts";
 
 /** Says when the writer crashes. By default it is killed right after its last step. */
 export interface CrashPoint {

@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
-import type { ConformanceContext } from "../../context.js";
-import { CrashingStore, MEASURABLE_BYTES } from "./crashing-store.js";
-import type { Commits, Step } from "./round.js";
+import type { ConformanceContext } from "../../context.ts";
+import { CrashingStore, MEASURABLE_BYTES } from "./crashing-store.ts";
+import type { Commits, Step } from "./round.ts";
 
 /** A commit like those of a member under a light load. */
 export const USUAL: Commits = { puts: 200, valueBytes: 300, deletes: true, setsIndex: true };

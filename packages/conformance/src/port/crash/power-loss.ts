@@ -1,14 +1,14 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng, messageOf } from "@kvorum/base";
-import type { ConformanceContext } from "../../context.js";
-import { requireDataInDirectory } from "../directory.js";
-import { FILE_SYSTEMS } from "../disk/loop-disk.js";
-import { PowerDisk } from "../disk/power-disk.js";
-import { requireMounts } from "../full-disk.js";
-import { CrashingStore } from "./crashing-store.js";
-import { BALLAST, USUAL } from "./kills.js";
-import type { Commits, Step } from "./round.js";
+import type { ConformanceContext } from "../../context.ts";
+import { requireDataInDirectory } from "../directory.ts";
+import { FILE_SYSTEMS } from "../disk/loop-disk.ts";
+import { PowerDisk } from "../disk/power-disk.ts";
+import { requireMounts } from "../full-disk.ts";
+import { CrashingStore } from "./crashing-store.ts";
+import { BALLAST, USUAL } from "./kills.ts";
+import type { Commits, Step } from "./round.ts";
 
 const ONE_PUT: Commits = { puts: 1, valueBytes: 8 };
 const LARGE: Commits = { ...USUAL, puts: 12_000, valueBytes: 1_000, deletes: false };

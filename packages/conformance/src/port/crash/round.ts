@@ -1,7 +1,7 @@
 // The messages between `CrashingStore` and its child process, writer.ts.
 import { existsSync, readFileSync } from "node:fs";
-import { type Child, type ChildOptions, startChild } from "../../process/child.js";
-import { EMPTY, type Shape, type State } from "./workload.js";
+import { type Child, type ChildOptions, startChild } from "../../process/child.ts";
+import { EMPTY, type Shape, type State } from "./workload.ts";
 
 export interface Commits extends Shape {
   /** How many such commits are made, with up to three in flight. Default: 1. */

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import type { Backend, Bucket, Op } from "@kvorum/backends";
 import { asBuffer } from "@kvorum/base";
-import { assertBytes } from "../assertions.js";
-import { noise, revisionKey } from "../model.js";
+import { assertBytes } from "../assertions.ts";
+import { noise, revisionKey } from "../model.ts";
 
 /** What a commit consists of. */
 export interface Shape {

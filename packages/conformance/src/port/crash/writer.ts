@@ -5,10 +5,10 @@ import type { Backend, Engine } from "@kvorum/backends";
 import { loadEngine } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { childInput, report } from "../../process/child.js";
-import { openPowerSwitch } from "../disk/power-disk.js";
-import { type Commits, type Round, type Step, type WriterReport, writtenBytesOf } from "./round.js";
-import { findState, nextCommit, type State } from "./workload.js";
+import { childInput, report } from "../../process/child.ts";
+import { openPowerSwitch } from "../disk/power-disk.ts";
+import { type Commits, type Round, type Step, type WriterReport, writtenBytesOf } from "./round.ts";
+import { findState, nextCommit, type State } from "./workload.ts";
 
 const COMMITS_IN_FLIGHT = 3;
 /** Matches the functions of node:fs that write, sync, truncate, link, rename or remove a file. */

@@ -1,12 +1,12 @@
 import { cp, open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import type { Engine } from "@kvorum/backends";
-import { type ConformanceContext, Violation } from "../../context.js";
-import { startChild } from "../../process/child.js";
-import { withoutNumbers } from "../assertions.js";
-import { requireDataInDirectory } from "../directory.js";
-import { commitsOf, type Finding, inspect } from "./inspect.js";
-import type { InspectorInput } from "./inspector.js";
+import { type ConformanceContext, Violation } from "../../context.ts";
+import { startChild } from "../../process/child.ts";
+import { withoutNumbers } from "../assertions.ts";
+import { requireDataInDirectory } from "../directory.ts";
+import { commitsOf, type Finding, inspect } from "./inspect.ts";
+import type { InspectorInput } from "./inspector.ts";
 
 const DAMAGED_BYTES = 64;
 /** Where each file is corrupted, as fractions of its non-zero data. */

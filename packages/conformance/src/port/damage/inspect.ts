@@ -11,9 +11,9 @@ import {
 } from "@kvorum/backends";
 import { CONSISTENT_INDEX_BYTES, CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { bytesToLatin1, latin1ToBytes, messageOf } from "@kvorum/base";
-import { collectNow } from "../../context.js";
-import { assertBytes, assertRecords, type TextRecord } from "../assertions.js";
-import { Model, noise, revisionKey } from "../model.js";
+import { collectNow } from "../../context.ts";
+import { assertBytes, assertRecords, type TextRecord } from "../assertions.ts";
+import { Model, noise, revisionKey } from "../model.ts";
 
 /** What reading a corrupt store has shown. */
 export type Finding =

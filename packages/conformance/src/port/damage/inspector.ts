@@ -1,8 +1,8 @@
 // The child process that opens corrupt stores, since a library may crash on one. It reports a
 // `Finding` for each store, in order.
 import { loadEngine } from "@kvorum/backends";
-import { childInput, report } from "../../process/child.js";
-import { inspect } from "./inspect.js";
+import { childInput, report } from "../../process/child.ts";
+import { inspect } from "./inspect.ts";
 
 export interface InspectorInput {
   readonly backend: string;

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { mountOf } from "./mounts.js";
+import { mountOf } from "./mounts.ts";
 
 /**
  * A real file system in an image file. Native engines would bypass a simulated one. It needs Linux

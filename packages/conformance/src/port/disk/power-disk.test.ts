@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { LoopDisk } from "./loop-disk.js";
-import { openPowerSwitch } from "./power-disk.js";
+import { LoopDisk } from "./loop-disk.ts";
+import { openPowerSwitch } from "./power-disk.ts";
 
 function scratch(): string {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-switch-"));

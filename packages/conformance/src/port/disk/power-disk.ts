@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import type { Prng } from "@kvorum/base";
 import { linuxFunction, type NativeFunction } from "@kvorum/base/node";
-import { type FileSystemName, isOnLoopDisk, LoopDisk } from "./loop-disk.js";
+import { type FileSystemName, isOnLoopDisk, LoopDisk } from "./loop-disk.ts";
 
 const IMAGE_BYTES = 8 * 1024 ** 3;
 const PAGE_BYTES = 4096;

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { join } from "node:path";
-import type { DiskModel, Inode } from "./disk-model.js";
+import type { DiskModel, Inode } from "./disk-model.ts";
 
 /**
  * What a simulated crash loses. Each choice gives a state that POSIX allows, as in ALICE (Pillai et

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { basename, dirname, join, relative, resolve } from "node:path";
-import { type Call, pathOf, type Result, SYNC_CALLS, textOf, WRITE_CALLS } from "./strace.js";
+import { type Call, pathOf, type Result, SYNC_CALLS, textOf, WRITE_CALLS } from "./strace.ts";
 
 /** The model of one file or directory. Fields that end in `At` are values of `DiskModel.now`. */
 export class Inode {

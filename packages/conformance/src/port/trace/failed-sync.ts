@@ -1,11 +1,11 @@
 import type { Engine } from "@kvorum/backends";
 import { createPrng } from "@kvorum/base";
-import { type ConformanceContext, Violation } from "../../context.js";
-import { withoutNumbers } from "../assertions.js";
-import type { Loss } from "./crash-images.js";
-import { type Call, pathOf, SYNC_CALLS } from "./strace.js";
-import { TracedWriter, testTraced } from "./traced-writer.js";
-import { SHORT_WORKLOAD, STEPS_AFTER_ERROR } from "./workload.js";
+import { type ConformanceContext, Violation } from "../../context.ts";
+import { withoutNumbers } from "../assertions.ts";
+import type { Loss } from "./crash-images.ts";
+import { type Call, pathOf, SYNC_CALLS } from "./strace.ts";
+import { TracedWriter, testTraced } from "./traced-writer.ts";
+import { SHORT_WORKLOAD, STEPS_AFTER_ERROR } from "./workload.ts";
 
 /** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 8;

@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import type { Engine } from "@kvorum/backends";
-import { type ConformanceContext, Violation } from "../../context.js";
-import { withoutNumbers } from "../assertions.js";
-import { type Call, pathOf } from "./strace.js";
-import { TracedWriter, testTraced } from "./traced-writer.js";
-import { SHORT_WORKLOAD, STEPS_AFTER_ERROR } from "./workload.js";
+import { type ConformanceContext, Violation } from "../../context.ts";
+import { withoutNumbers } from "../assertions.ts";
+import { type Call, pathOf } from "./strace.ts";
+import { TracedWriter, testTraced } from "./traced-writer.ts";
+import { SHORT_WORKLOAD, STEPS_AFTER_ERROR } from "./workload.ts";
 
 /** Each trial starts a process, so their number is limited. */
 const TRIALS_MAX = 4;

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import type { ConformanceContext } from "../../context.js";
-import { withoutNumbers } from "../assertions.js";
-import { CrashingStore } from "../crash/crashing-store.js";
-import { BALLAST, USUAL } from "../crash/kills.js";
-import type { Step } from "../crash/round.js";
-import { NAME_CALLS, PLAIN_WRITE_CALLS } from "./strace.js";
-import { TracedWriter, testTraced } from "./traced-writer.js";
-import { WORKLOAD } from "./workload.js";
+import type { ConformanceContext } from "../../context.ts";
+import { withoutNumbers } from "../assertions.ts";
+import { CrashingStore } from "../crash/crashing-store.ts";
+import { BALLAST, USUAL } from "../crash/kills.ts";
+import type { Step } from "../crash/round.ts";
+import { NAME_CALLS, PLAIN_WRITE_CALLS } from "./strace.ts";
+import { TracedWriter, testTraced } from "./traced-writer.ts";
+import { WORKLOAD } from "./workload.ts";
 
 /**
  * The writer is killed during these steps, and the recovery that follows is traced. These kills

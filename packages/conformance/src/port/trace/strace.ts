@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { systemCode } from "@kvorum/base";
-import type { ConformanceContext } from "../../context.js";
-import { TRACE } from "../../process/child.js";
+import type { ConformanceContext } from "../../context.ts";
+import { TRACE } from "../../process/child.ts";
 
 /** A system call as it begins. Its arguments are strace's text; see `textOf` and `pathOf`. */
 export interface Call {

@@ -1,9 +1,9 @@
-import { type ConformanceContext, Violation } from "../../context.js";
-import type { Step } from "../crash/round.js";
-import type { Loss } from "./crash-images.js";
-import { NAME_CALLS, SYNC_CALLS } from "./strace.js";
-import { type TracedRun, TracedWriter, testTraced, UNSEEN } from "./traced-writer.js";
-import { KEPT, repeated, replacing, WORKLOAD } from "./workload.js";
+import { type ConformanceContext, Violation } from "../../context.ts";
+import type { Step } from "../crash/round.ts";
+import type { Loss } from "./crash-images.ts";
+import { NAME_CALLS, SYNC_CALLS } from "./strace.ts";
+import { type TracedRun, TracedWriter, testTraced, UNSEEN } from "./traced-writer.ts";
+import { KEPT, repeated, replacing, WORKLOAD } from "./workload.ts";
 
 const ONE_PUT: Step = { puts: 0, valueBytes: 0, setsIndex: true };
 

@@ -3,14 +3,14 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import type { Engine } from "@kvorum/backends";
 import { messageOf } from "@kvorum/base";
-import type { ConformanceContext } from "../../context.js";
-import { REPORTS } from "../../process/child.js";
-import { withoutNumbers } from "../assertions.js";
-import { Ledger, type Round, type Step, startWriter, type WriterReport } from "../crash/round.js";
-import { findState, nextCommit } from "../crash/workload.js";
-import { requireDataInDirectory } from "../directory.js";
-import { CrashImages, type Loss } from "./crash-images.js";
-import { DiskModel } from "./disk-model.js";
+import type { ConformanceContext } from "../../context.ts";
+import { REPORTS } from "../../process/child.ts";
+import { withoutNumbers } from "../assertions.ts";
+import { Ledger, type Round, type Step, startWriter, type WriterReport } from "../crash/round.ts";
+import { findState, nextCommit } from "../crash/workload.ts";
+import { requireDataInDirectory } from "../directory.ts";
+import { CrashImages, type Loss } from "./crash-images.ts";
+import { DiskModel } from "./disk-model.ts";
 import {
   type Call,
   followTrace,
@@ -19,7 +19,7 @@ import {
   straceCommand,
   type Tampering,
   textOf,
-} from "./strace.js";
+} from "./strace.ts";
 
 /** What the writer does in one run, and the callbacks that observe it. */
 export interface TracedRun extends Tampering {

@@ -1,4 +1,4 @@
-import type { Commits, Step } from "../crash/round.js";
+import type { Commits, Step } from "../crash/round.ts";
 
 /** A commit of this size that also deletes the newest earlier records, so the store stays small. */
 export function replacing(kilobytes: number): Commits {

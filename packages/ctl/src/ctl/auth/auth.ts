@@ -1,7 +1,7 @@
 import type { Client } from "@kvorum/client";
-import { badArguments } from "../../cli/ctl-error.js";
-import type { Group } from "../../cli/verb.js";
-import { type CtlContext, ctlVerb } from "../context.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import type { Group } from "../../cli/verb.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
 
 const ROOT = "root";
 const ROOT_ROLE_MISSING = "etcdserver: root user does not have root role";

@@ -1,4 +1,4 @@
-import { badArguments } from "../../cli/ctl-error.js";
+import { badArguments } from "../../cli/ctl-error.ts";
 
 /** The one argument of a verb about a user or a role. @throws CtlError "badArguments" */
 export function onlyName(group: "user" | "role", verb: string, args: readonly string[]): string {

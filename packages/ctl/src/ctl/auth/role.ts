@@ -1,10 +1,10 @@
 import { goQuote, prefixEnd } from "@kvorum/base";
 import type { Access } from "@kvorum/client";
-import { badArguments } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import type { Group } from "../../cli/verb.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { onlyName } from "./only-name.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import type { Group } from "../../cli/verb.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { onlyName } from "./only-name.ts";
 
 const add = ctlVerb({
   name: "add",

@@ -1,10 +1,10 @@
 import { hasLostBytes } from "@kvorum/base";
-import { badArguments } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { type Io, inputText, readAll } from "../../cli/io.js";
-import type { Group } from "../../cli/verb.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { onlyName } from "./only-name.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { type Io, inputText, readAll } from "../../cli/io.ts";
+import type { Group } from "../../cli/verb.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { onlyName } from "./only-name.ts";
 
 const add = ctlVerb({
   name: "add",

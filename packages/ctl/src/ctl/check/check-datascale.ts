@@ -2,10 +2,10 @@ import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { TlsOptions } from "@kvorum/client";
 import { readMetrics } from "@kvorum/client/relay";
-import { CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { systemText } from "../../output/system-text.js";
-import { type CtlContext, ctlVerb } from "../context.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { systemText } from "../../output/system-text.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
 import {
   modelOf,
   openClients,
@@ -14,8 +14,8 @@ import {
   type Tidying,
   tidyingFlags,
   tidyUp,
-} from "./check-keys.js";
-import { CountedPermits, errorLines, runLoad } from "./load.js";
+} from "./check-keys.ts";
+import { CountedPermits, errorLines, runLoad } from "./load.ts";
 
 /** etcdctl's: pairs to put, and clients that put them. */
 const MODELS = {

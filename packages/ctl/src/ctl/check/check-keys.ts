@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { goQuote } from "@kvorum/base";
 import type { Client } from "@kvorum/client";
-import { CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import type { CtlContext } from "../context.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import type { CtlContext } from "../context.ts";
 
 /** How a check cleans up its keys when it ends. */
 export interface Tidying {

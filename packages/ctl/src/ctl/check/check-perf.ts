@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
-import { CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { ctlVerb } from "../context.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { ctlVerb } from "../context.ts";
 import {
   modelOf,
   openClients,
@@ -10,8 +10,8 @@ import {
   requireNoKeys,
   tidyingFlags,
   tidyUp,
-} from "./check-keys.js";
-import { errorLines, type LoadStats, PacedPermits, runLoad } from "./load.js";
+} from "./check-keys.ts";
+import { errorLines, type LoadStats, PacedPermits, runLoad } from "./load.ts";
 
 /** etcdctl's. */
 const MODELS = {

@@ -1,11 +1,11 @@
 import { globalAgent } from "node:http";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { startTestNode, type TestNode } from "../../test-node.js";
-import { run } from "../../test-support.js";
-import { ctlVerb } from "../context.js";
-import { kvorumctl } from "../kvorumctl-tool.js";
-import { measureMemory, residentMemory } from "./check-datascale.js";
+import { startTestNode, type TestNode } from "../../test-node.ts";
+import { run } from "../../test-support.ts";
+import { ctlVerb } from "../context.ts";
+import { kvorumctl } from "../kvorumctl-tool.ts";
+import { measureMemory, residentMemory } from "./check-datascale.ts";
 
 let node: TestNode;
 let client: Client;

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { verdict } from "./check-perf.js";
-import { PacedPermits } from "./load.js";
+import { verdict } from "./check-perf.ts";
+import { PacedPermits } from "./load.ts";
 
 const calm = { perSecond: 149.5, slowest: 0.02, deviation: 0.004, errors: new Map() };
 

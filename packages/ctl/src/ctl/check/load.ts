@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 import type { Client } from "@kvorum/client";
-import { errorText } from "../../cli/ctl-error.js";
+import { errorText } from "../../cli/ctl-error.ts";
 
 /** Hands out one permit per put; false when there are no more. */
 export interface Turns {

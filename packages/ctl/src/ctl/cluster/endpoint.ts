@@ -2,12 +2,12 @@ import { etcdserverpb } from "@kvorum/api";
 import { goDuration, goQuote, parseGoBool } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError } from "@kvorum/client";
-import { CtlError, errorText, failure } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import type { Group } from "../../cli/verb.js";
-import type { EndpointHash, EndpointHealth, EndpointStatus } from "../../output/results.js";
-import { clusterEndpoints, clusterFlag } from "../cluster-endpoints.js";
-import { type CtlContext, ctlVerb } from "../context.js";
+import { CtlError, errorText, failure } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import type { Group } from "../../cli/verb.ts";
+import type { EndpointHash, EndpointHealth, EndpointStatus } from "../../output/results.ts";
+import { clusterEndpoints, clusterFlag } from "../cluster-endpoints.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
 
 const health = ctlVerb({
   name: "health",

@@ -1,11 +1,11 @@
 import { goQuote } from "@kvorum/base";
 import type { MemberAddResponse } from "@kvorum/client";
-import { badArguments } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import type { Group } from "../../cli/verb.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { memberCalled, parseMember } from "../ids.js";
-import { isSerializable } from "../kv/consistency.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import type { Group } from "../../cli/verb.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { memberCalled, parseMember } from "../ids.ts";
+import { isSerializable } from "../kv/consistency.ts";
 
 const add = ctlVerb({
   name: "add",

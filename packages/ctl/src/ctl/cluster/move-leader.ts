@@ -1,8 +1,8 @@
 import type { Client } from "@kvorum/client";
-import { badArguments } from "../../cli/ctl-error.js";
-import { parseInteger } from "../../cli/flags.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { reason } from "../ids.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { parseInteger } from "../../cli/flags.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { reason } from "../ids.ts";
 
 export const moveLeader = ctlVerb({
   name: "move-leader",

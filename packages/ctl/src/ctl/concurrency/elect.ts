@@ -1,9 +1,9 @@
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { firstAborted } from "../first-aborted.js";
-import { readHeld } from "../read-held.js";
-import { whileHeld } from "./while-held.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { firstAborted } from "../first-aborted.ts";
+import { readHeld } from "../read-held.ts";
+import { whileHeld } from "./while-held.ts";
 
 export const elect = ctlVerb({
   name: "elect",

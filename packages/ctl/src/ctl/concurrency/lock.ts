@@ -1,14 +1,14 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type Client, ClientError, type Lock } from "@kvorum/client";
-import { badArguments, CtlError, errorText, failure } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { firstAborted } from "../first-aborted.js";
-import { readHeld } from "../read-held.js";
-import { type CommandFault, runCommand } from "../run-command.js";
-import { endProcesses } from "./end-processes.js";
-import { graceMs, whileHeld } from "./while-held.js";
+import { badArguments, CtlError, errorText, failure } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { firstAborted } from "../first-aborted.ts";
+import { readHeld } from "../read-held.ts";
+import { type CommandFault, runCommand } from "../run-command.ts";
+import { endProcesses } from "./end-processes.ts";
+import { graceMs, whileHeld } from "./while-held.ts";
 
 /** What a --ttl of 0 means, as in etcdctl. */
 const FALLBACK_TTL_SECONDS = 60;

@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 import type { Client, Lock } from "@kvorum/client";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { firstAborted } from "../first-aborted.js";
-import { graceMs, whileHeld } from "./while-held.js";
+import { firstAborted } from "../first-aborted.ts";
+import { graceMs, whileHeld } from "./while-held.ts";
 
 test("a holder that is cut off has time to stop before its lease can expire", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });

@@ -2,14 +2,14 @@ import { mvccpb } from "@kvorum/api";
 import { bytesToLatin1, humanBytes, latin1ToBytes } from "@kvorum/base";
 import { type PrefixUsage, readKeys, type Usage, UsageTally } from "@kvorum/base/keyspace";
 import type { ResponseHeader } from "@kvorum/client";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { type GoJson, goJson, omitEmpty } from "../../output/go-json.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { askMembers, hasCode } from "./ask-members.js";
-import { escapedFlag, keyArgument } from "./key-argument.js";
-import { counted, Report } from "./report.js";
-import { isRefusal, PAGE_BYTES_MAX, pageReader, spanOf } from "./revert-store.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { type GoJson, goJson, omitEmpty } from "../../output/go-json.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { askMembers, hasCode } from "./ask-members.ts";
+import { escapedFlag, keyArgument } from "./key-argument.ts";
+import { counted, Report } from "./report.ts";
+import { isRefusal, PAGE_BYTES_MAX, pageReader, spanOf } from "./revert-store.ts";
 
 /** The server's limit. */
 const ROWS_MAX = 1_000;

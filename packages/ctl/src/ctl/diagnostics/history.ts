@@ -1,15 +1,15 @@
 import { hexId, humanBytes } from "@kvorum/base";
 import type { Client, KeyHistoryResponse } from "@kvorum/client";
-import { badArguments, CtlError, errorText } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { warn } from "../../cli/warn.js";
-import { type GoJson, goJson, omitEmpty } from "../../output/go-json.js";
-import { clusterEndpoints } from "../cluster-endpoints.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { isSerializable } from "../kv/consistency.js";
-import { askMembers, hasCode } from "./ask-members.js";
-import { escapedFlag, keyArgument } from "./key-argument.js";
-import { Report, timeText } from "./report.js";
+import { badArguments, CtlError, errorText } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { warn } from "../../cli/warn.ts";
+import { type GoJson, goJson, omitEmpty } from "../../output/go-json.ts";
+import { clusterEndpoints } from "../cluster-endpoints.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { isSerializable } from "../kv/consistency.ts";
+import { askMembers, hasCode } from "./ask-members.ts";
+import { escapedFlag, keyArgument } from "./key-argument.ts";
+import { Report, timeText } from "./report.ts";
 
 /** The server's limit for one request. */
 const PAGE_VERSIONS = 1_000;

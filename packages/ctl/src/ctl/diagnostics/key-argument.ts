@@ -1,7 +1,7 @@
 import { bytesToLatin1, latin1ToBytes, utf8 } from "@kvorum/base";
-import { badArguments } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { readQuoted } from "../../cli/go-words.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { readQuoted } from "../../cli/go-words.ts";
 
 /** Arguments are UTF-8 without NUL, so other keys can be named only with escapes. */
 export const escapedFlag = flag.bool("read escapes such as \\xff in the key, as du prints them");

@@ -1,10 +1,10 @@
 import { asBuffer, goQuote, hexId } from "@kvorum/base";
 import type { ResponseHeader } from "@kvorum/client";
-import { CtlError } from "../../cli/ctl-error.js";
-import type { GoJson } from "../../output/go-json.js";
-import type { Rows } from "../../output/rows.js";
-import { drawTable } from "../../output/table.js";
-import type { CtlContext } from "../context.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import type { GoJson } from "../../output/go-json.ts";
+import type { Rows } from "../../output/rows.ts";
+import { drawTable } from "../../output/table.ts";
+import type { CtlContext } from "../context.ts";
 
 /** How the verbs that etcdctl lacks print: as columns, as a table, or as JSON. */
 export class Report {

@@ -1,6 +1,6 @@
 import { goQuote, shellWord, utf8 } from "@kvorum/base";
-import type { CtlContext } from "../context.js";
-import type { globals } from "../globals.js";
+import type { CtlContext } from "../context.ts";
+import type { globals } from "../globals.ts";
 
 /** The flags that lead to the same cluster. Passwords and tokens are never printed. */
 const CONNECTION_FLAGS = [

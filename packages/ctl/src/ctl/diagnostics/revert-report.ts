@@ -5,9 +5,9 @@ import type {
   RevertProblem,
   RevertProgress,
 } from "@kvorum/base/keyspace";
-import { type GoJson, goJson } from "../../output/go-json.js";
-import type { CtlContext } from "../context.js";
-import { counted, Report, timeText } from "./report.js";
+import { type GoJson, goJson } from "../../output/go-json.ts";
+import type { CtlContext } from "../context.ts";
+import { counted, Report, timeText } from "./report.ts";
 
 export interface RevertTarget {
   readonly revision: number;

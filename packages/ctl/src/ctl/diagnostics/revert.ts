@@ -1,18 +1,18 @@
 import { goQuote } from "@kvorum/base";
 import { Revert, type RevertPlan } from "@kvorum/base/keyspace";
 import { ClientError } from "@kvorum/client";
-import { badArguments, CtlError, errorText } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import { readLines } from "../../cli/io.js";
-import { warn } from "../../cli/warn.js";
-import { clusterEndpoints } from "../cluster-endpoints.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { escapedFlag, keyArgument } from "./key-argument.js";
-import { counted } from "./report.js";
-import { resumeCommand } from "./resume-command.js";
-import { planText, RevertReport } from "./revert-report.js";
-import { currentRevision, isRefusal, PAGE_BYTES_MAX, revertStore, spanOf } from "./revert-store.js";
-import { parseToTime, revisionAtTime } from "./revision-at-time.js";
+import { badArguments, CtlError, errorText } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import { readLines } from "../../cli/io.ts";
+import { warn } from "../../cli/warn.ts";
+import { clusterEndpoints } from "../cluster-endpoints.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { escapedFlag, keyArgument } from "./key-argument.ts";
+import { counted } from "./report.ts";
+import { resumeCommand } from "./resume-command.ts";
+import { planText, RevertReport } from "./revert-report.ts";
+import { currentRevision, isRefusal, PAGE_BYTES_MAX, revertStore, spanOf } from "./revert-store.ts";
+import { parseToTime, revisionAtTime } from "./revision-at-time.ts";
 
 const revertFlags = {
   prefix: flag.bool("revert all keys with this prefix"),

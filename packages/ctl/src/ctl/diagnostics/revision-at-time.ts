@@ -1,11 +1,11 @@
 import { goDuration } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError } from "@kvorum/client";
-import { CtlError } from "../../cli/ctl-error.js";
-import { parseTimeFlag } from "../../cli/parse-time.js";
-import { warn } from "../../cli/warn.js";
-import type { CtlContext } from "../context.js";
-import { askMembers, hasCode } from "./ask-members.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { parseTimeFlag } from "../../cli/parse-time.ts";
+import { warn } from "../../cli/warn.ts";
+import type { CtlContext } from "../context.ts";
+import { askMembers, hasCode } from "./ask-members.ts";
 
 /** A smaller difference between two clocks is within the accuracy of the times. */
 const SKEW_MS_MIN = 2_000;

@@ -5,7 +5,7 @@ import {
   type Member,
   type TrafficResponse,
 } from "@kvorum/client";
-import { errorText, failure } from "../../cli/ctl-error.js";
+import { errorText, failure } from "../../cli/ctl-error.ts";
 
 type Outcome =
   | { readonly state: "ok"; readonly traffic: TrafficResponse }

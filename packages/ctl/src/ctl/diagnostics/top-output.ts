@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { hexId, humanBytes, latin1ToBytes, utf8 } from "@kvorum/base";
 import { isRemainder, sumCounts, TRAFFIC_COUNTS, type TrafficCounts } from "@kvorum/base/keyspace";
-import { counted, escaped, type Report } from "./report.js";
-import type { MemberTraffic } from "./top-members.js";
-import type { TopList, TrafficSum } from "./top-sum.js";
+import { counted, escaped, type Report } from "./report.ts";
+import type { MemberTraffic } from "./top-members.ts";
+import type { TopList, TrafficSum } from "./top-sum.ts";
 
 const HEAD = ["requests", "in", "out", "errors", "watchers"];
 const ESTIMATES = "Some counts are estimates: busy connections and rare prefixes are sampled.";

@@ -1,12 +1,12 @@
 import { kvorumpb } from "@kvorum/api";
 import type { TrafficResponse } from "@kvorum/client";
 import { expect, test } from "vitest";
-import { memorySink } from "../../test-support.js";
-import type { CtlContext } from "../context.js";
-import { Report } from "./report.js";
-import type { MemberTraffic } from "./top-members.js";
-import { printTop, topJson } from "./top-output.js";
-import { sumTraffic } from "./top-sum.js";
+import { memorySink } from "../../test-support.ts";
+import type { CtlContext } from "../context.ts";
+import { Report } from "./report.ts";
+import type { MemberTraffic } from "./top-members.ts";
+import { printTop, topJson } from "./top-output.ts";
+import { sumTraffic } from "./top-sum.ts";
 
 function member(
   traffic: Parameters<typeof kvorumpb.TrafficResponse.fromPartial>[0],

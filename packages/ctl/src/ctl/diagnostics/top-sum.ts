@@ -6,7 +6,7 @@ import {
   type TrafficList,
 } from "@kvorum/base/keyspace";
 import type { TrafficResponse } from "@kvorum/client";
-import type { MemberTraffic } from "./top-members.js";
+import type { MemberTraffic } from "./top-members.ts";
 
 type WireRow = TrafficResponse["clients"][number];
 

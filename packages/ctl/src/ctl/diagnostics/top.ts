@@ -1,13 +1,13 @@
 import { pause } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import type { Io } from "../../cli/io.js";
-import { ctlVerb } from "../context.js";
-import { Report } from "./report.js";
-import { type MemberTraffic, TrafficPoller } from "./top-members.js";
-import { printTop, problemOf, topJson } from "./top-output.js";
-import { sumTraffic } from "./top-sum.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import type { Io } from "../../cli/io.ts";
+import { ctlVerb } from "../context.ts";
+import { Report } from "./report.ts";
+import { type MemberTraffic, TrafficPoller } from "./top-members.ts";
+import { printTop, problemOf, topJson } from "./top-output.ts";
+import { sumTraffic } from "./top-sum.ts";
 
 /** Each member is asked for this many rows, so that the sums miss little. It is the server's limit. */
 const ROWS_MAX = 1_000;

@@ -1,7 +1,7 @@
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { ctlVerb } from "../context.js";
-import { parseDecimal } from "../ids.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { ctlVerb } from "../context.ts";
+import { parseDecimal } from "../ids.ts";
 
 export const compaction = ctlVerb({
   name: "compaction",

@@ -1,4 +1,4 @@
-import { CtlError } from "../../cli/ctl-error.js";
+import { CtlError } from "../../cli/ctl-error.ts";
 
 /** Parses --consistency. @throws CtlError "badFeature" */
 export function isSerializable(text: string): boolean {

@@ -1,10 +1,10 @@
 import { goQuote } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { Bytes, DeleteOptions } from "@kvorum/client";
-import { badArguments } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import type { Io } from "../../cli/io.js";
-import { ctlVerb } from "../context.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import type { Io } from "../../cli/io.ts";
+import { ctlVerb } from "../context.ts";
 
 export const deleteFlags = {
   prefix: flag.bool("delete keys with matching prefix"),

@@ -1,8 +1,8 @@
 import type { Bytes, GetOptions, GetResponse } from "@kvorum/client";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import { ctlVerb } from "../context.js";
-import { isSerializable } from "./consistency.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import { ctlVerb } from "../context.ts";
+import { isSerializable } from "./consistency.ts";
 
 export const getFlags = {
   consistency: flag.string('Linearizable(l) or Serializable(s) (default "l")', "l", {

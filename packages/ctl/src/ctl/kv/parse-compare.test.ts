@@ -1,6 +1,6 @@
 import { compare } from "@kvorum/client";
 import { expect, test } from "vitest";
-import { parseCompare } from "./parse-compare.js";
+import { parseCompare } from "./parse-compare.ts";
 
 test.each([
   ['mod("key1") > "0"', compare.modRevision("key1", ">", 0)],

@@ -1,9 +1,9 @@
 import { goQuote } from "@kvorum/base";
 import { type CompareSign, type Comparison, compare } from "@kvorum/client";
-import { CtlError } from "../../cli/ctl-error.js";
-import { parseInteger, saturated } from "../../cli/flags.js";
-import { readQuoted } from "../../cli/go-words.js";
-import { readable } from "../../cli/input-line.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { parseInteger, saturated } from "../../cli/flags.ts";
+import { readQuoted } from "../../cli/go-words.ts";
+import { readable } from "../../cli/input-line.ts";
 
 /**
  * A line such as `mod("key") > "0"`, one character a byte. Targets: version (ver), create (c),

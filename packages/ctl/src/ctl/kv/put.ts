@@ -1,9 +1,9 @@
 import type { Bytes, PutOptions } from "@kvorum/client";
-import { badArguments } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import { type Io, readAll } from "../../cli/io.js";
-import { ctlVerb } from "../context.js";
-import { parseLease } from "../ids.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import { type Io, readAll } from "../../cli/io.ts";
+import { ctlVerb } from "../context.ts";
+import { parseLease } from "../ids.ts";
 
 export const putFlags = {
   lease: flag.string("lease ID (in hexadecimal) to attach to the key", "0"),

@@ -2,21 +2,21 @@ import { isUtf8 } from "node:buffer";
 import { goQuote, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Bytes, type Comparison, type Op, op } from "@kvorum/client";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { splitWords } from "../../cli/go-words.js";
-import { readable, refusePastedQuotes } from "../../cli/input-line.js";
-import type { Io } from "../../cli/io.js";
-import { LineReader } from "../../cli/line-reader.js";
-import { readFlags } from "../../cli/read-flags.js";
-import { refuseSurplus } from "../../cli/refuse-surplus.js";
-import { scanArguments } from "../../cli/scan-arguments.js";
-import { warn } from "../../cli/warn.js";
-import { ctlVerb } from "../context.js";
-import { del, deleteFlags, readDelete } from "./delete.js";
-import { get, getFlags, readGet } from "./get.js";
-import { parseCompare } from "./parse-compare.js";
-import { put, putFlags, readPut } from "./put.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { splitWords } from "../../cli/go-words.ts";
+import { readable, refusePastedQuotes } from "../../cli/input-line.ts";
+import type { Io } from "../../cli/io.ts";
+import { LineReader } from "../../cli/line-reader.ts";
+import { readFlags } from "../../cli/read-flags.ts";
+import { refuseSurplus } from "../../cli/refuse-surplus.ts";
+import { scanArguments } from "../../cli/scan-arguments.ts";
+import { warn } from "../../cli/warn.ts";
+import { ctlVerb } from "../context.ts";
+import { del, deleteFlags, readDelete } from "./delete.ts";
+import { get, getFlags, readGet } from "./get.ts";
+import { parseCompare } from "./parse-compare.ts";
+import { put, putFlags, readPut } from "./put.ts";
 
 export const txn = ctlVerb({
   name: "txn",

@@ -1,6 +1,6 @@
-import { badArguments } from "../../cli/ctl-error.js";
-import type { Group } from "../../cli/verb.js";
-import { type CtlContext, ctlVerb } from "../context.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import type { Group } from "../../cli/verb.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
 
 const disarm = ctlVerb({
   name: "disarm",

@@ -1,8 +1,8 @@
 import { goDuration } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { CtlError, errorText } from "../../cli/ctl-error.js";
-import { clusterEndpoints, clusterFlag } from "../cluster-endpoints.js";
-import { ctlVerb } from "../context.js";
+import { CtlError, errorText } from "../../cli/ctl-error.ts";
+import { clusterEndpoints, clusterFlag } from "../cluster-endpoints.ts";
+import { ctlVerb } from "../context.ts";
 
 export const defrag = ctlVerb({
   name: "defrag",

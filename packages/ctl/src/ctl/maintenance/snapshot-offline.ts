@@ -1,9 +1,9 @@
 // `snapshot restore` and `snapshot status` as etcdctl had them up to 3.5. They load kvorumutl's
 // code on demand, so that the other verbs start without the engines.
-import { badArguments } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import type { UtlContext } from "../../utl/context.js";
-import { type CtlContext, offlineVerb } from "../context.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import type { UtlContext } from "../../utl/context.ts";
+import { type CtlContext, offlineVerb } from "../context.ts";
 
 export const snapshotRestore = offlineVerb({
   name: "restore",
@@ -30,7 +30,7 @@ export const snapshotRestore = offlineVerb({
   },
   async run(context, invocation) {
     context.io.stderr.write("Deprecated: Use `etcdutl snapshot restore` instead.\n\n");
-    const { snapshotRestore: restore } = await import("../../utl/snapshot-restore.js");
+    const { snapshotRestore: restore } = await import("../../utl/snapshot-restore.ts");
     const defaults = Object.entries(restore.flags).map(([name, { initial }]) => [name, initial]);
     const flags = { ...Object.fromEntries(defaults), ...invocation.flags };
     await restore.run(utlContextOf(context), { ...invocation, flags });
@@ -51,7 +51,7 @@ Moved to \`kvorumutl snapshot status ...\`, which counts live keys.`,
     if (path === undefined || args.length !== 1) {
       throw badArguments("snapshot status requires exactly one argument");
     }
-    const { printLegacyStatus } = await import("../../utl/legacy-status.js");
+    const { printLegacyStatus } = await import("../../utl/legacy-status.ts");
     await printLegacyStatus(utlContextOf(context), path);
   },
 });

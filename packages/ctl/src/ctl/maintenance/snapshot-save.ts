@@ -3,12 +3,12 @@ import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { SnapshotChunk } from "@kvorum/client";
-import { badArguments, CtlError, failure } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import type { Io } from "../../cli/io.js";
-import { logLine } from "../../cli/log-line.js";
-import { refuseSpecialFile, writeSnapshotFile } from "../../output/snapshot-file.js";
-import { type CtlContext, ctlVerb } from "../context.js";
+import { badArguments, CtlError, failure } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import type { Io } from "../../cli/io.ts";
+import { logLine } from "../../cli/log-line.ts";
+import { refuseSpecialFile, writeSnapshotFile } from "../../output/snapshot-file.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
 
 /** A db file has whole sectors, so its SHA-256 at the end shows in the length. */
 const SECTOR_BYTES = 512;

@@ -1,7 +1,7 @@
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { CtlError } from "../../cli/ctl-error.js";
-import { readPages, type Side } from "./read-pages.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { readPages, type Side } from "./read-pages.ts";
 
 /** A server drops a progress request while a watcher is catching up, so the request is repeated. */
 const PROGRESS_EVERY_MS = 250;

@@ -1,9 +1,9 @@
 import { nodeClock } from "@kvorum/base/node";
-import { badArguments } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { readAuth, readTls } from "../security.js";
-import { Mirror } from "./mirror.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { readAuth, readTls } from "../security.ts";
+import { Mirror } from "./mirror.ts";
 
 /** How often the number of mirrored keys is printed, as etcdctl does. */
 const REPORT_EVERY_MS = 30_000;

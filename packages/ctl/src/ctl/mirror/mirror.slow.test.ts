@@ -1,10 +1,10 @@
 import { apiErrorText } from "@kvorum/api";
 import { Client, ClientError } from "@kvorum/client";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
-import { startTestNode, type TestNode } from "../../test-node.js";
-import { type Ran, run } from "../../test-support.js";
-import { kvorumctl } from "../kvorumctl-tool.js";
-import { Mirror } from "./mirror.js";
+import { startTestNode, type TestNode } from "../../test-node.ts";
+import { type Ran, run } from "../../test-support.ts";
+import { kvorumctl } from "../kvorumctl-tool.ts";
+import { Mirror } from "./mirror.ts";
 
 let source: TestNode;
 let destination: TestNode;

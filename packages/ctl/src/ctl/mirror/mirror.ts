@@ -11,10 +11,10 @@ import {
   type WatchEvent,
   type Watcher,
 } from "@kvorum/client";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { counted } from "../diagnostics/report.js";
-import { findExtraKeys } from "./extra-keys.js";
-import { readPages, type Side } from "./read-pages.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { counted } from "../diagnostics/report.ts";
+import { findExtraKeys } from "./extra-keys.ts";
+import { readPages, type Side } from "./read-pages.ts";
 
 /** Bytes of keys and values in one transaction; a server takes requests of 1.5 MiB by default. */
 const TXN_BYTES_MAX = 1_000_000;

@@ -1,9 +1,9 @@
 import { mvccpb } from "@kvorum/api";
 import { goQuote } from "@kvorum/base";
 import { ClientError, type WatchEvent, type Watcher, type WatchResponse } from "@kvorum/client";
-import { CtlError, errorText, failure } from "../../cli/ctl-error.js";
-import type { CtlContext } from "../context.js";
-import { runCommand } from "../run-command.js";
+import { CtlError, errorText, failure } from "../../cli/ctl-error.ts";
+import type { CtlContext } from "../context.ts";
+import { runCommand } from "../run-command.ts";
 
 /**
  * Shows a watch until it ends, and runs `command` at each event.

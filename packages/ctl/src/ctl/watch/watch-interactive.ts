@@ -1,13 +1,13 @@
 import type { Client, Watcher } from "@kvorum/client";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { splitWords } from "../../cli/go-words.js";
-import { readable, refusePastedQuotes } from "../../cli/input-line.js";
-import { readLines } from "../../cli/io.js";
-import { readFlags } from "../../cli/read-flags.js";
-import { scanArguments } from "../../cli/scan-arguments.js";
-import type { CtlContext } from "../context.js";
-import { showWatch } from "./show-watch.js";
-import { splitWatch, startWatch, watchFlags } from "./watch-request.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { splitWords } from "../../cli/go-words.ts";
+import { readable, refusePastedQuotes } from "../../cli/input-line.ts";
+import { readLines } from "../../cli/io.ts";
+import { readFlags } from "../../cli/read-flags.ts";
+import { scanArguments } from "../../cli/scan-arguments.ts";
+import type { CtlContext } from "../context.ts";
+import { showWatch } from "./show-watch.ts";
+import { splitWatch, startWatch, watchFlags } from "./watch-request.ts";
 
 /**
  * Reads "watch …" and "progress" lines from standard input; all watches run side by side.

@@ -1,6 +1,6 @@
 import type { Bytes, Client, Watcher } from "@kvorum/client";
-import { badArguments, failure } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
+import { badArguments, failure } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
 
 export const watchFlags = {
   interactive: flag.bool("Interactive mode", false, { shorthand: "i" }),

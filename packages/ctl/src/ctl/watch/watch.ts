@@ -1,10 +1,10 @@
 import { hasLostBytes } from "@kvorum/base";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import type { Io } from "../../cli/io.js";
-import { type CtlContext, ctlVerb } from "../context.js";
-import { showWatch } from "./show-watch.js";
-import { watchInteractively } from "./watch-interactive.js";
-import { splitWatch, startWatch, watchFlags } from "./watch-request.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import type { Io } from "../../cli/io.ts";
+import { type CtlContext, ctlVerb } from "../context.ts";
+import { showWatch } from "./show-watch.ts";
+import { watchInteractively } from "./watch-interactive.ts";
+import { splitWatch, startWatch, watchFlags } from "./watch-request.ts";
 
 export const watch = ctlVerb({
   name: "watch",

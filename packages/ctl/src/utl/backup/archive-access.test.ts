@@ -2,8 +2,8 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } fr
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { Io } from "../../cli/io.js";
-import { withWorkspace } from "./archive-access.js";
+import type { Io } from "../../cli/io.ts";
+import { withWorkspace } from "./archive-access.ts";
 
 test("a workspace removes what killed commands have left, and nothing else", async () => {
   const parent = mkdtempSync(join(tmpdir(), "kvorum-workspaces-"));

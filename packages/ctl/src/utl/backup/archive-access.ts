@@ -15,12 +15,12 @@ import { goDuration, systemCode } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { OfflineStore } from "@kvorum/server/backup";
-import { badArguments, CtlError, failure } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import type { Io } from "../../cli/io.js";
-import { systemText } from "../../output/system-text.js";
-import { consoleLine, consoleWarning } from "../console-line.js";
-import { refuseLinksTo } from "../owner/path-walk.js";
+import { badArguments, CtlError, failure } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import type { Io } from "../../cli/io.ts";
+import { systemText } from "../../output/system-text.ts";
+import { consoleLine, consoleWarning } from "../console-line.ts";
+import { refuseLinksTo } from "../owner/path-walk.ts";
 
 /** Those that a member has too are named as there. */
 export const archiveFlags = {

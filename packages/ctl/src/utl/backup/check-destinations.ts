@@ -2,11 +2,11 @@ import { access, constants, realpath, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { badArguments, CtlError } from "../../cli/ctl-error.js";
-import { refuseSpecialFile } from "../../output/snapshot-file.js";
-import { systemText } from "../../output/system-text.js";
-import { mayWrite, refuseLinksTo } from "../owner/path-walk.js";
-import { requireDirectory } from "./archive-access.js";
+import { badArguments, CtlError } from "../../cli/ctl-error.ts";
+import { refuseSpecialFile } from "../../output/snapshot-file.ts";
+import { systemText } from "../../output/system-text.ts";
+import { mayWrite, refuseLinksTo } from "../owner/path-walk.ts";
+import { requireDirectory } from "./archive-access.ts";
 
 /** The flags' values; empty if not given. */
 type Destinations = Readonly<Record<"output" | "data-dir" | "wal-dir" | "work-dir", string>>;

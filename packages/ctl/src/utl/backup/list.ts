@@ -6,11 +6,11 @@ import {
   timeText,
   type WindowSummary,
 } from "@kvorum/backup";
-import { CtlError } from "../../cli/ctl-error.js";
-import { drawTable } from "../../output/table.js";
-import { consoleWarning } from "../console-line.js";
-import { formatOf, utlVerb } from "../context.js";
-import { archiveFlags, withArchive } from "./archive-access.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { drawTable } from "../../output/table.ts";
+import { consoleWarning } from "../console-line.ts";
+import { formatOf, utlVerb } from "../context.ts";
+import { archiveFlags, withArchive } from "./archive-access.ts";
 
 export const backupList = utlVerb({
   name: "list",

@@ -2,23 +2,23 @@ import { join } from "node:path";
 import { type Archive, parseBackupUrl, type RestorePoint, restore, timeText } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { checkRestoreOptions } from "@kvorum/server/storage";
-import { badArguments } from "../../cli/ctl-error.js";
-import { type FlagValues, flag } from "../../cli/flags.js";
-import type { Io } from "../../cli/io.js";
-import { parseTimeFlag } from "../../cli/parse-time.js";
-import { consoleWarning } from "../console-line.js";
-import { formatOf, utlVerb } from "../context.js";
-import { asOwner } from "../owner/as-owner.js";
-import { warnOfAlarms } from "../restored-alarms.js";
+import { badArguments } from "../../cli/ctl-error.ts";
+import { type FlagValues, flag } from "../../cli/flags.ts";
+import type { Io } from "../../cli/io.ts";
+import { parseTimeFlag } from "../../cli/parse-time.ts";
+import { consoleWarning } from "../console-line.ts";
+import { formatOf, utlVerb } from "../context.ts";
+import { asOwner } from "../owner/as-owner.ts";
+import { warnOfAlarms } from "../restored-alarms.ts";
 import {
   restoreFlags,
   restoreMember,
   restoreOptionsOf,
   withDefaultJump,
-} from "../snapshot-restore.js";
-import { writeSnapshot } from "../snapshot-save.js";
-import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
-import { checkDestinations } from "./check-destinations.js";
+} from "../snapshot-restore.ts";
+import { writeSnapshot } from "../snapshot-save.ts";
+import { archiveFlags, withArchive, withWorkspace } from "./archive-access.ts";
+import { checkDestinations } from "./check-destinations.ts";
 
 const flags = {
   output: flag.string("The snapshot file to write"),

@@ -1,11 +1,11 @@
 import { tmpdir } from "node:os";
 import { clockStepText, type VerifyReport, verifyArchive } from "@kvorum/backup";
-import { CtlError } from "../../cli/ctl-error.js";
-import { flag } from "../../cli/flags.js";
-import { consoleWarning } from "../console-line.js";
-import { formatOf, utlVerb } from "../context.js";
-import { archiveFlags, withArchive, withWorkspace } from "./archive-access.js";
-import { clockStepFields } from "./list.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import { flag } from "../../cli/flags.ts";
+import { consoleWarning } from "../console-line.ts";
+import { formatOf, utlVerb } from "../context.ts";
+import { archiveFlags, withArchive, withWorkspace } from "./archive-access.ts";
+import { clockStepFields } from "./list.ts";
 
 export const backupVerify = utlVerb({
   name: "verify",

@@ -10,11 +10,11 @@ import { dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isEngineName } from "@kvorum/backends";
 import { messageOf, shellWord, systemCode } from "@kvorum/base";
-import { CtlError } from "../../cli/ctl-error.js";
-import type { Io } from "../../cli/io.js";
-import { consoleLine } from "../console-line.js";
-import { type MemberLocation, surveyMember } from "./member-files.js";
-import { type Owner, refuseLinks, refuseLinksTo } from "./path-walk.js";
+import { CtlError } from "../../cli/ctl-error.ts";
+import type { Io } from "../../cli/io.ts";
+import { consoleLine } from "../console-line.ts";
+import { type MemberLocation, surveyMember } from "./member-files.ts";
+import { type Owner, refuseLinks, refuseLinksTo } from "./path-walk.ts";
 
 export interface OwnedMember extends MemberLocation {
   /** The values of --backend and the like. The command must be able to read their modules. */

@@ -2,7 +2,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { surveyMember } from "./member-files.js";
+import { surveyMember } from "./member-files.ts";
 
 const isRoot = process.getuid?.() === 0;
 if (!isRoot) console.log("skipped: only root can give files away");

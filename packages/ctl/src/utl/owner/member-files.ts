@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { type Found, mayWrite, type Owner, PathWalk } from "./path-walk.js";
+import { type Found, mayWrite, type Owner, PathWalk } from "./path-walk.ts";
 
 export interface MemberLocation {
   readonly dataDir: string;

@@ -6,7 +6,7 @@
 import * as fs from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { shellWord, systemCode } from "@kvorum/base";
-import { CtlError } from "../../cli/ctl-error.js";
+import { CtlError } from "../../cli/ctl-error.ts";
 
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW } = fs.constants;
 

@@ -3,9 +3,9 @@ import { connect } from "node:http2";
 import { setImmediate } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
-import type { Http2Exchange } from "../../http2-exchange.js";
-import { FakeClock, type Harness, startHarness } from "../../testing/harness.js";
-import { grpcMessage, requestFields } from "../../testing/raw-client.js";
+import type { Http2Exchange } from "../../http2-exchange.ts";
+import { FakeClock, type Harness, startHarness } from "../../testing/harness.ts";
+import { grpcMessage, requestFields } from "../../testing/raw-client.ts";
 
 const MIB = 1 << 20;
 const same = (bytes: Buffer) => bytes;

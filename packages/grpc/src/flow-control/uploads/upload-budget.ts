@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { uploads } from "../../limits.js";
+import { uploads } from "../../limits.ts";
 
 /** A connection's queue of uploads, as `UploadBudget` sees it. */
 export interface Uploader {

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Flag, FrameType, Setting } from "../../http2/frame.js";
-import { defaultLimits, type TransportLimits, uploads } from "../../limits.js";
-import { FakeClock, startHarness } from "../../testing/harness.js";
+import { Flag, FrameType, Setting } from "../../http2/frame.ts";
+import { defaultLimits, type TransportLimits, uploads } from "../../limits.ts";
+import { FakeClock, startHarness } from "../../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -10,7 +10,7 @@ import {
   requestFields,
   uint32,
   unaryRequest,
-} from "../../testing/raw-client.js";
+} from "../../testing/raw-client.ts";
 
 const BYTES = 100_000;
 const FIRST = 65_536;

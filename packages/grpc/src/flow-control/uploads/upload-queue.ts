@@ -1,7 +1,7 @@
-import { initialWindowBytesOf, uploads } from "../../limits.js";
-import type { ServerContext } from "../../server-context.js";
-import type { Upload, Uploader } from "./upload-budget.js";
-import type { WindowGrantee } from "./window-grants.js";
+import { initialWindowBytesOf, uploads } from "../../limits.ts";
+import type { ServerContext } from "../../server-context.ts";
+import type { Upload, Uploader } from "./upload-budget.ts";
+import type { WindowGrantee } from "./window-grants.ts";
 
 type LineContext = Pick<ServerContext, "clock" | "limits" | "uploadBudget" | "windowGrants">;
 

@@ -1,4 +1,4 @@
-import { uploads } from "../../limits.js";
+import { uploads } from "../../limits.ts";
 
 export interface WindowGrantee {
   /** Tells the client whether its streams begin with the full window. */

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { testSeed } from "../../testing/harness.js";
-import { ErrorCode, Http2Error } from "../http2-error.js";
-import { HpackDecoder } from "./decoder.js";
-import { encodeFields, encodeInteger, type Field } from "./encoder.js";
+import { testSeed } from "../../testing/harness.ts";
+import { ErrorCode, Http2Error } from "../http2-error.ts";
+import { HpackDecoder } from "./decoder.ts";
+import { encodeFields, encodeInteger, type Field } from "./encoder.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 

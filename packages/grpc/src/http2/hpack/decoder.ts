@@ -1,7 +1,7 @@
-import { ErrorCode, Http2Error } from "../http2-error.js";
-import { DynamicTable, ENTRY_OVERHEAD_BYTES } from "./dynamic-table.js";
-import { huffmanDecode } from "./huffman.js";
-import { STATIC_TABLE, STATIC_TABLE_END } from "./static-table.js";
+import { ErrorCode, Http2Error } from "../http2-error.ts";
+import { DynamicTable, ENTRY_OVERHEAD_BYTES } from "./dynamic-table.ts";
+import { huffmanDecode } from "./huffman.ts";
+import { STATIC_TABLE, STATIC_TABLE_END } from "./static-table.ts";
 
 const NO_BLOCK: Buffer = Buffer.alloc(0);
 

@@ -1,5 +1,5 @@
-import { huffmanEncode, huffmanLength } from "./huffman.js";
-import { STATIC_TABLE } from "./static-table.js";
+import { huffmanEncode, huffmanLength } from "./huffman.ts";
+import { STATIC_TABLE } from "./static-table.ts";
 
 export type Field = readonly [name: string, value: string];
 

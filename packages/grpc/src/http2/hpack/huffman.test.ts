@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { huffmanDecode, huffmanEncode } from "./huffman.js";
-import { HUFFMAN_EOS, HUFFMAN_LENGTHS, HUFFMAN_SYMBOLS, huffmanCodes } from "./huffman-code.js";
+import { huffmanDecode, huffmanEncode } from "./huffman.ts";
+import { HUFFMAN_EOS, HUFFMAN_LENGTHS, HUFFMAN_SYMBOLS, huffmanCodes } from "./huffman-code.ts";
 
 it("is a complete prefix code", () => {
   expect(HUFFMAN_LENGTHS.length).toBe(HUFFMAN_SYMBOLS);

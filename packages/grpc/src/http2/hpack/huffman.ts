@@ -1,5 +1,5 @@
-import { ErrorCode, Http2Error } from "../http2-error.js";
-import { HUFFMAN_EOS, HUFFMAN_LENGTHS, HUFFMAN_SYMBOLS, huffmanCodes } from "./huffman-code.js";
+import { ErrorCode, Http2Error } from "../http2-error.ts";
+import { HUFFMAN_EOS, HUFFMAN_LENGTHS, HUFFMAN_SYMBOLS, huffmanCodes } from "./huffman-code.ts";
 
 /*
  * The decoder walks the code tree four bits at a time. A state is an inner node of the tree; an

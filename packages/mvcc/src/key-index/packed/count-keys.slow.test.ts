@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { RevisionSet } from "../../compaction/revision-set.js";
-import { TreeIndex } from "../tree-index.js";
-import { EntryTable } from "./entry-table.js";
-import type { KeyRange } from "./key-tree.js";
+import { RevisionSet } from "../../compaction/revision-set.ts";
+import { TreeIndex } from "../tree-index.ts";
+import { EntryTable } from "./entry-table.ts";
+import type { KeyRange } from "./key-tree.ts";
 
 const KEYS = 3_000;
 const ALL = { start: "", end: undefined };

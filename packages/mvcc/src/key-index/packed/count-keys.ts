@@ -1,6 +1,6 @@
-import type { EntryTable } from "./entry-table.js";
-import type { Census, KeyLeaf } from "./key-leaf.js";
-import type { KeyRange, KeyTree } from "./key-tree.js";
+import type { EntryTable } from "./entry-table.ts";
+import type { Census, KeyLeaf } from "./key-leaf.ts";
+import type { KeyRange, KeyTree } from "./key-tree.ts";
 
 export interface CountRequest {
   readonly range: KeyRange;

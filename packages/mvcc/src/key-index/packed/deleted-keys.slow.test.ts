@@ -1,11 +1,11 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { RevisionSet } from "../../compaction/revision-set.js";
-import { addEntry, entriesOf, filledIndex } from "../../testing/filled-index.js";
-import { ModelKey } from "../../testing/model-key.js";
-import { DELETED } from "../found-revision.js";
-import { TreeIndex } from "../tree-index.js";
-import { EntryTable } from "./entry-table.js";
+import { RevisionSet } from "../../compaction/revision-set.ts";
+import { addEntry, entriesOf, filledIndex } from "../../testing/filled-index.ts";
+import { ModelKey } from "../../testing/model-key.ts";
+import { DELETED } from "../found-revision.ts";
+import { TreeIndex } from "../tree-index.ts";
+import { EntryTable } from "./entry-table.ts";
 
 const KEYS = 6_000;
 const keyOf = (i: number): string => `k${String(i).padStart(5, "0")}`;

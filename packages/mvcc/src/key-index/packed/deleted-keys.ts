@@ -1,7 +1,7 @@
-import type { Tombstone } from "../../types.js";
-import type { IndexCompaction } from "./entry-table.js";
-import type { IndexParts } from "./index-filler.js";
-import type { KeyLeaf } from "./key-leaf.js";
+import type { Tombstone } from "../../types.ts";
+import type { IndexCompaction } from "./entry-table.ts";
+import type { IndexParts } from "./index-filler.ts";
+import type { KeyLeaf } from "./key-leaf.ts";
 
 type Index = Pick<IndexParts, "tree" | "entries">;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { EntryTable } from "./entry-table.js";
+import { EntryTable } from "./entry-table.ts";
 
 const revisionOf = (main: number) => ({ main, sub: 3, created: main - 1, version: 2 });
 

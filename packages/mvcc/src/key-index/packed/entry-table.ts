@@ -4,12 +4,12 @@ import {
   emptyRevision,
   type FoundRevision,
   isCreation,
-} from "../found-revision.js";
-import type { DeadRevisionSink } from "../revision-sinks.js";
-import { KeyRows } from "./key-rows.js";
-import { RevisionCursor } from "./revision-cursor.js";
-import { RevisionLists } from "./revision-lists.js";
-import { NO_SLOT } from "./slot-pool.js";
+} from "../found-revision.ts";
+import type { DeadRevisionSink } from "../revision-sinks.ts";
+import { KeyRows } from "./key-rows.ts";
+import { RevisionCursor } from "./revision-cursor.ts";
+import { RevisionLists } from "./revision-lists.ts";
+import { NO_SLOT } from "./slot-pool.ts";
 
 /**
  * The index entry of each key, found by a handle, which is the key's value in the tree:

@@ -1,6 +1,6 @@
-import { EntryTable } from "./entry-table.js";
-import type { KeyTree } from "./key-tree.js";
-import { TreeFiller } from "./tree-filler.js";
+import { EntryTable } from "./entry-table.ts";
+import type { KeyTree } from "./key-tree.ts";
+import { TreeFiller } from "./tree-filler.ts";
 
 /**
  * Builds the parts of a `TreeIndex` from keys in strictly ascending order. Add a key's characters

@@ -1,5 +1,5 @@
-import { asInteger } from "./as-integer.js";
-import type { ByteRun } from "./byte-run.js";
+import { asInteger } from "./as-integer.ts";
+import type { ByteRun } from "./byte-run.ts";
 
 /**
  * The keys in `[low, high)`, in order and each with a number, outside the heap. All keys share the

@@ -1,6 +1,6 @@
-import type { FoundRevision } from "../found-revision.js";
-import { asInteger } from "./as-integer.js";
-import { BLOCK_UNITS, blockNumberOf, NO_SLOT, offsetOf, SlotPool } from "./slot-pool.js";
+import type { FoundRevision } from "../found-revision.ts";
+import { asInteger } from "./as-integer.ts";
+import { BLOCK_UNITS, blockNumberOf, NO_SLOT, offsetOf, SlotPool } from "./slot-pool.ts";
 
 /**
  * The newest revision and the lease of keys, in numbered rows outside the heap:

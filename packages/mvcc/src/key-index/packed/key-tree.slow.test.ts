@@ -1,7 +1,7 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { type KeyRange, KeyTree } from "./key-tree.js";
-import { TreeFiller } from "./tree-filler.js";
+import { type KeyRange, KeyTree } from "./key-tree.ts";
+import { TreeFiller } from "./tree-filler.ts";
 
 const ALL = { start: "", end: undefined };
 const numbered = (i: number): string => `/pods/${String(i).padStart(8, "0")}`;

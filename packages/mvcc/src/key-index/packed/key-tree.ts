@@ -1,6 +1,6 @@
 import { assert } from "@kvorum/base";
 import sortedBtree from "sorted-btree";
-import { KeyLeaf } from "./key-leaf.js";
+import { KeyLeaf } from "./key-leaf.ts";
 
 /**
  * An ordered map from keys to numbers: a B-tree of leaves that hold their keys outside the heap.

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { NumberList } from "./number-list.js";
+import { NumberList } from "./number-list.ts";
 
 test.each([255, 256, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER])(
   "keeps %d among small numbers",

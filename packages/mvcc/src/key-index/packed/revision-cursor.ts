@@ -1,6 +1,6 @@
 import { assert, writeVarint } from "@kvorum/base";
-import { copyRevision, DELETED, type FoundRevision, isCreation } from "../found-revision.js";
-import { asInteger } from "./as-integer.js";
+import { copyRevision, DELETED, type FoundRevision, isCreation } from "../found-revision.ts";
+import { asInteger } from "./as-integer.ts";
 
 /**
  * Reads the revisions of one key, oldest first; its fields are those of the current one.

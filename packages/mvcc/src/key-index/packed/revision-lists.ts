@@ -1,13 +1,13 @@
-import { copyRevision, DELETED, emptyRevision, type FoundRevision } from "../found-revision.js";
-import type { DeadRevisionSink } from "../revision-sinks.js";
+import { copyRevision, DELETED, emptyRevision, type FoundRevision } from "../found-revision.ts";
+import type { DeadRevisionSink } from "../revision-sinks.ts";
 import {
   PAGE_BYTES,
   PAGE_END,
   pageEndFrom,
   RevisionCursor,
   writeRevision,
-} from "./revision-cursor.js";
-import { NO_SLOT, offsetOf, SlotPool } from "./slot-pool.js";
+} from "./revision-cursor.ts";
+import { NO_SLOT, offsetOf, SlotPool } from "./slot-pool.ts";
 
 /**
  * All revisions of each key that has more than one (etcd's keyIndex), outside the heap. A list is

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { BLOCK_UNITS, offsetOf, SlotPool } from "./slot-pool.js";
+import { BLOCK_UNITS, offsetOf, SlotPool } from "./slot-pool.ts";
 
 test.each([1, 2, 3])("slots keep their bytes while others come and go, seed %i", (seed) => {
   const prng = createPrng(seed);

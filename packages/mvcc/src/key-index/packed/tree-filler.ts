@@ -1,6 +1,6 @@
-import { ByteRun } from "./byte-run.js";
-import { KeyLeaf, LEAF_KEYS_MAX } from "./key-leaf.js";
-import { ASCENDING_FILL, KeyTree } from "./key-tree.js";
+import { ByteRun } from "./byte-run.ts";
+import { KeyLeaf, LEAF_KEYS_MAX } from "./key-leaf.ts";
+import { ASCENDING_FILL, KeyTree } from "./key-tree.ts";
 
 /**
  * Builds a tree leaf by leaf from keys in strictly ascending order. Startup loads millions, so a

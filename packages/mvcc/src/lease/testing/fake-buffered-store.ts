@@ -1,6 +1,6 @@
 import type { Bucket, View } from "@kvorum/backends";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
-import type { BufferedStore } from "../../buffer/buffered-store.js";
+import type { BufferedStore } from "../../buffer/buffered-store.ts";
 
 /** The records of every bucket in memory, and a list of what was done to them. */
 export class FakeBufferedStore implements BufferedStore {

@@ -1,12 +1,12 @@
 import { BUCKETS, MemoryDisk } from "@kvorum/backends";
 import { bigintToBytes, MemoryFileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { MvccError } from "../../error.js";
-import { encodeRevisionKey } from "../../record/revision-key.js";
-import { FakeLeases, openStore } from "../../testing/open-store.js";
-import { deleteOf, putOf } from "../../testing/requests.js";
-import { SCHEDULED_COMPACT_KEY } from "../restore.js";
-import { ArrivingIndex } from "./arriving-index.js";
+import { MvccError } from "../../error.ts";
+import { encodeRevisionKey } from "../../record/revision-key.ts";
+import { FakeLeases, openStore } from "../../testing/open-store.ts";
+import { deleteOf, putOf } from "../../testing/requests.ts";
+import { SCHEDULED_COMPACT_KEY } from "../restore.ts";
+import { ArrivingIndex } from "./arriving-index.ts";
 
 const LEASE = 7n;
 

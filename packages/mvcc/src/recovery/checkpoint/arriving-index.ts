@@ -1,15 +1,15 @@
 import type { Bucket, ScanBatch } from "@kvorum/backends";
 import { asBuffer, type LeaseId } from "@kvorum/base";
-import { MvccError } from "../../error.js";
-import { KeysByLease } from "../../lease/keys-by-lease.js";
-import { RecordSizes } from "../../record/record-sizes.js";
-import { decodeMetaRevision } from "../../record/revision-key.js";
-import { SCHEDULED_COMPACT_KEY } from "../restore.js";
-import { Restorer } from "../restorer.js";
-import { type CheckpointLocation, FORMAT_VERSION } from "./checkpoint-location.js";
-import { readingBytes } from "./due-work.js";
-import { limits } from "./limits.js";
-import { writeCheckpoint } from "./write-checkpoint.js";
+import { MvccError } from "../../error.ts";
+import { KeysByLease } from "../../lease/keys-by-lease.ts";
+import { RecordSizes } from "../../record/record-sizes.ts";
+import { decodeMetaRevision } from "../../record/revision-key.ts";
+import { SCHEDULED_COMPACT_KEY } from "../restore.ts";
+import { Restorer } from "../restorer.ts";
+import { type CheckpointLocation, FORMAT_VERSION } from "./checkpoint-location.ts";
+import { readingBytes } from "./due-work.ts";
+import { limits } from "./limits.ts";
+import { writeCheckpoint } from "./write-checkpoint.ts";
 
 /**
  * Builds a store's checkpoint from its records as they arrive. Otherwise a member that writes

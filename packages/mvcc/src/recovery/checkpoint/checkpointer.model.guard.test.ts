@@ -9,18 +9,18 @@ import {
   SimulatedClock,
 } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { BufferedBackend } from "../../buffer/buffered-backend.js";
-import { checkedView } from "../../check/size-check.js";
-import { isLoss } from "../../error.js";
-import { limits as storeLimits } from "../../limits.js";
-import { Store } from "../../store.js";
-import { FakeLeases, putPosition } from "../../testing/open-store.js";
-import { RandomRequests } from "../../testing/random-requests.js";
-import { plain, rangeOf } from "../../testing/requests.js";
-import { copyOf, mortal, settled } from "../../testing/simulated-process.js";
-import { ArrivingIndex } from "./arriving-index.js";
-import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-location.js";
-import { limits } from "./limits.js";
+import { BufferedBackend } from "../../buffer/buffered-backend.ts";
+import { checkedView } from "../../check/size-check.ts";
+import { isLoss } from "../../error.ts";
+import { limits as storeLimits } from "../../limits.ts";
+import { Store } from "../../store.ts";
+import { FakeLeases, putPosition } from "../../testing/open-store.ts";
+import { RandomRequests } from "../../testing/random-requests.ts";
+import { plain, rangeOf } from "../../testing/requests.ts";
+import { copyOf, mortal, settled } from "../../testing/simulated-process.ts";
+import { ArrivingIndex } from "./arriving-index.ts";
+import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-location.ts";
+import { limits } from "./limits.ts";
 
 const RUNS = Number(process.env.KVORUM_SEEDS ?? 30);
 const LIVES = 6;

@@ -10,11 +10,11 @@ import { CONSISTENT_INDEX_KEY } from "@kvorum/backends/digest";
 import { MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, expect, test } from "vitest";
-import { encodeRevisionKey, revisionKeyMain } from "../../record/revision-key.js";
-import { openStore } from "../../testing/open-store.js";
-import { putOf } from "../../testing/requests.js";
-import { FINISHED_COMPACT_KEY } from "../restore.js";
-import { scrubStore } from "../scrub-store.js";
+import { encodeRevisionKey, revisionKeyMain } from "../../record/revision-key.ts";
+import { openStore } from "../../testing/open-store.ts";
+import { putOf } from "../../testing/requests.ts";
+import { FINISHED_COMPACT_KEY } from "../restore.ts";
+import { scrubStore } from "../scrub-store.ts";
 
 const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 

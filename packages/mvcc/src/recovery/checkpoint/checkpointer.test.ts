@@ -3,9 +3,9 @@ import { MemoryDisk } from "@kvorum/backends";
 import { type Clock, MemoryFileSystem, type Timer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type OpenedStore, openStore } from "../../testing/open-store.js";
-import { deleteOf, putOf, rangeOf } from "../../testing/requests.js";
-import type { CheckpointOptions } from "./checkpointer.js";
+import { type OpenedStore, openStore } from "../../testing/open-store.ts";
+import { deleteOf, putOf, rangeOf } from "../../testing/requests.ts";
+import type { CheckpointOptions } from "./checkpointer.ts";
 
 const PATH = "/checkpoint-db";
 let fs: MemoryFileSystem;

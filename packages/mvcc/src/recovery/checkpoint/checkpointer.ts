@@ -1,19 +1,19 @@
 import { cleanUpAfter, Pacer, pause, rethrowInvariant, type Timer, turn } from "@kvorum/base";
-import { isLoss } from "../../error.js";
-import type { RecordTotal } from "../../record/record-sizes.js";
-import type { StoreState } from "../../store-state.js";
-import type { Tombstone } from "../../types.js";
-import { pacedScan } from "../scrub-store.js";
+import { isLoss } from "../../error.ts";
+import type { RecordTotal } from "../../record/record-sizes.ts";
+import type { StoreState } from "../../store-state.ts";
+import type { Tombstone } from "../../types.ts";
+import { pacedScan } from "../scrub-store.ts";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
   FORMAT_VERSION,
   INDEX_ENDING,
   removeIfPresent,
-} from "./checkpoint-location.js";
-import { CommittedHeads } from "./committed-heads.js";
-import { Delta, type DeltaEnd } from "./delta.js";
-import type { DeltaFrame } from "./delta-frame.js";
+} from "./checkpoint-location.ts";
+import { CommittedHeads } from "./committed-heads.ts";
+import { Delta, type DeltaEnd } from "./delta.ts";
+import type { DeltaFrame } from "./delta-frame.ts";
 import {
   type DueOptions,
   deltaPauseFactor,
@@ -21,10 +21,10 @@ import {
   isDeltaDue,
   isDueBeforeStop,
   type Standing,
-} from "./due-work.js";
-import { limits } from "./limits.js";
-import { TombstoneLog } from "./tombstone-log.js";
-import { writeCheckpoint } from "./write-checkpoint.js";
+} from "./due-work.ts";
+import { limits } from "./limits.ts";
+import { TombstoneLog } from "./tombstone-log.ts";
+import { writeCheckpoint } from "./write-checkpoint.ts";
 
 export interface CheckpointOptions extends CheckpointLocation, DueOptions {
   /** Called when a record that the start skipped turns out to be corrupt or lost. */

@@ -1,8 +1,8 @@
-import type { WriteGeneration } from "../../buffer/write-generation.js";
-import { KeyValueReader } from "../../record/key-value.js";
-import { headOf } from "../../record/record-head.js";
-import { type DeltaFrame, DeltaFrameWriter } from "./delta-frame.js";
-import { limits } from "./limits.js";
+import type { WriteGeneration } from "../../buffer/write-generation.ts";
+import { KeyValueReader } from "../../record/key-value.ts";
+import { headOf } from "../../record/record-head.ts";
+import { type DeltaFrame, DeltaFrameWriter } from "./delta-frame.ts";
+import { limits } from "./limits.ts";
 
 /**
  * Collects the heads of the latest committed records, without a gap, as frames for the delta.

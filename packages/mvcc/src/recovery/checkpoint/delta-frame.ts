@@ -1,5 +1,5 @@
-import type { RecordHead } from "../../record/record-head.js";
-import { PayloadReader, PayloadWriter } from "./payload.js";
+import type { RecordHead } from "../../record/record-head.ts";
+import { PayloadReader, PayloadWriter } from "./payload.ts";
 
 /**
  * A frame of the delta: the heads (records without their values) of a range of whole revisions,

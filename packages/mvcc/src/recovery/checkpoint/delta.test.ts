@@ -1,15 +1,15 @@
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { RecordSizes } from "../../record/record-sizes.js";
-import { revisionKeyMain } from "../../record/revision-key.js";
-import { type OpenedStore, openStore } from "../../testing/open-store.js";
-import { deleteOf, putOf } from "../../testing/requests.js";
-import type { CheckpointOptions } from "./checkpointer.js";
-import { deltaFrameOf } from "./delta-frame.js";
-import { deltaPauseFactor } from "./due-work.js";
-import { readFrames } from "./frame-file.js";
-import { limits } from "./limits.js";
+import { RecordSizes } from "../../record/record-sizes.ts";
+import { revisionKeyMain } from "../../record/revision-key.ts";
+import { type OpenedStore, openStore } from "../../testing/open-store.ts";
+import { deleteOf, putOf } from "../../testing/requests.ts";
+import type { CheckpointOptions } from "./checkpointer.ts";
+import { deltaFrameOf } from "./delta-frame.ts";
+import { deltaPauseFactor } from "./due-work.ts";
+import { readFrames } from "./frame-file.ts";
+import { limits } from "./limits.ts";
 
 const PATH = "/checkpoint-db";
 const INDEX = `${PATH}.index`;

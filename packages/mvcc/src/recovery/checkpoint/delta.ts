@@ -1,14 +1,14 @@
 import type { File } from "@kvorum/base";
-import { KeyValueReader } from "../../record/key-value.js";
-import { headOf } from "../../record/record-head.js";
-import type { RecordTotal } from "../../record/record-sizes.js";
-import type { StoreState } from "../../store-state.js";
-import { type PacedScanOptions, pacedScan } from "../scrub-store.js";
-import { type CheckpointLocation, INDEX_ENDING } from "./checkpoint-location.js";
-import type { CommittedHeads } from "./committed-heads.js";
-import { type DeltaFrame, DeltaFrameWriter, deltaFrameOf } from "./delta-frame.js";
-import { FrameWriter, readFrames } from "./frame-file.js";
-import { limits } from "./limits.js";
+import { KeyValueReader } from "../../record/key-value.ts";
+import { headOf } from "../../record/record-head.ts";
+import type { RecordTotal } from "../../record/record-sizes.ts";
+import type { StoreState } from "../../store-state.ts";
+import { type PacedScanOptions, pacedScan } from "../scrub-store.ts";
+import { type CheckpointLocation, INDEX_ENDING } from "./checkpoint-location.ts";
+import type { CommittedHeads } from "./committed-heads.ts";
+import { type DeltaFrame, DeltaFrameWriter, deltaFrameOf } from "./delta-frame.ts";
+import { FrameWriter, readFrames } from "./frame-file.ts";
+import { limits } from "./limits.ts";
 
 /** How far a checkpoint's file reaches with its delta. */
 export interface DeltaEnd {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { RecordSizes } from "../../record/record-sizes.js";
-import { isCheckpointDue, isDueBeforeStop, type Standing } from "./due-work.js";
+import { RecordSizes } from "../../record/record-sizes.ts";
+import { isCheckpointDue, isDueBeforeStop, type Standing } from "./due-work.ts";
 
 /** A store without a checkpoint. */
 function standingOf({ count, bytesEach }: { count: number; bytesEach: number }): Standing {

@@ -1,6 +1,6 @@
-import type { RecordSizes, RecordTotal } from "../../record/record-sizes.js";
-import type { Delta } from "./delta.js";
-import { limits } from "./limits.js";
+import type { RecordSizes, RecordTotal } from "../../record/record-sizes.ts";
+import type { Delta } from "./delta.ts";
+import { limits } from "./limits.ts";
 
 export interface DueOptions {
   /** Stored bytes that must have come since the last one; `limits.sinceBytesMin` when absent. */

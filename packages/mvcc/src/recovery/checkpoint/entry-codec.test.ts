@@ -1,11 +1,11 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { RevisionSet } from "../../compaction/revision-set.js";
-import { KeyLeaf } from "../../key-index/packed/key-leaf.js";
-import { TreeIndex } from "../../key-index/tree-index.js";
-import { entriesOf } from "../../testing/filled-index.js";
-import { EntryReader, EntryWriter } from "./entry-codec.js";
-import { PayloadWriter } from "./payload.js";
+import { RevisionSet } from "../../compaction/revision-set.ts";
+import { KeyLeaf } from "../../key-index/packed/key-leaf.ts";
+import { TreeIndex } from "../../key-index/tree-index.ts";
+import { entriesOf } from "../../testing/filled-index.ts";
+import { EntryReader, EntryWriter } from "./entry-codec.ts";
+import { PayloadWriter } from "./payload.ts";
 
 const KEYS: Record<string, (prng: Prng) => string> = {
   "that are prefixes of each other": (prng) =>

@@ -1,10 +1,10 @@
-import { DELETED, emptyRevision } from "../../key-index/found-revision.js";
-import type { EntryTable } from "../../key-index/packed/entry-table.js";
-import { IndexFiller } from "../../key-index/packed/index-filler.js";
-import type { KeyLeaf } from "../../key-index/packed/key-leaf.js";
-import type { RevisionCursor } from "../../key-index/packed/revision-cursor.js";
-import { TreeIndex } from "../../key-index/tree-index.js";
-import { PayloadReader, type PayloadWriter } from "./payload.js";
+import { DELETED, emptyRevision } from "../../key-index/found-revision.ts";
+import type { EntryTable } from "../../key-index/packed/entry-table.ts";
+import { IndexFiller } from "../../key-index/packed/index-filler.ts";
+import type { KeyLeaf } from "../../key-index/packed/key-leaf.ts";
+import type { RevisionCursor } from "../../key-index/packed/revision-cursor.ts";
+import { TreeIndex } from "../../key-index/tree-index.ts";
+import { PayloadReader, type PayloadWriter } from "./payload.ts";
 
 /**
  * Entries of the index as they were at one revision, in key order:

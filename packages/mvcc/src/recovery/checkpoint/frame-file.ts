@@ -1,6 +1,6 @@
 import type { File } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import { limits } from "./limits.js";
+import { limits } from "./limits.ts";
 
 /** What a frame holds; stored as one byte. */
 export type FrameKind = "header" | "keys" | "sizes" | "tombstones" | "end" | "heads";

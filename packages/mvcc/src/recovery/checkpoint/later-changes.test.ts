@@ -1,8 +1,8 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { limits } from "../../limits.js";
-import { FakeLeases, type OpenedStore, openStore } from "../../testing/open-store.js";
-import { deleteOf, op, putOf, txnOf } from "../../testing/requests.js";
+import { limits } from "../../limits.ts";
+import { FakeLeases, type OpenedStore, openStore } from "../../testing/open-store.ts";
+import { deleteOf, op, putOf, txnOf } from "../../testing/requests.ts";
 
 const LEASE = 7n;
 

@@ -1,18 +1,18 @@
 import type { File } from "@kvorum/base";
-import type { TreeIndex } from "../../key-index/tree-index.js";
-import type { RecordSizes } from "../../record/record-sizes.js";
-import type { Tombstone } from "../../types.js";
+import type { TreeIndex } from "../../key-index/tree-index.ts";
+import type { RecordSizes } from "../../record/record-sizes.ts";
+import type { Tombstone } from "../../types.ts";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
   decodeHeader,
   INDEX_ENDING,
   TOMBSTONES_ENDING,
-} from "./checkpoint-location.js";
-import { type DeltaFrame, deltaFrameOf } from "./delta-frame.js";
-import { EntryReader } from "./entry-codec.js";
-import { type Frame, readFrames } from "./frame-file.js";
-import { PayloadReader } from "./payload.js";
+} from "./checkpoint-location.ts";
+import { type DeltaFrame, deltaFrameOf } from "./delta-frame.ts";
+import { EntryReader } from "./entry-codec.ts";
+import { type Frame, readFrames } from "./frame-file.ts";
+import { PayloadReader } from "./payload.ts";
 
 export interface LoadedCheckpoint {
   readonly header: CheckpointHeader;

@@ -1,13 +1,13 @@
 import { MemoryDisk } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { RecordSizes } from "../../record/record-sizes.js";
-import { filledIndex } from "../../testing/filled-index.js";
-import { type OpenedStore, openStore } from "../../testing/open-store.js";
-import { deleteOf, putOf } from "../../testing/requests.js";
-import { Restorer } from "../restorer.js";
-import { FORMAT_VERSION } from "./checkpoint-location.js";
-import { limits } from "./limits.js";
+import { RecordSizes } from "../../record/record-sizes.ts";
+import { filledIndex } from "../../testing/filled-index.ts";
+import { type OpenedStore, openStore } from "../../testing/open-store.ts";
+import { deleteOf, putOf } from "../../testing/requests.ts";
+import { Restorer } from "../restorer.ts";
+import { FORMAT_VERSION } from "./checkpoint-location.ts";
+import { limits } from "./limits.ts";
 
 test("a start takes more noted tombstones than can be sorted at once", () => {
   const keys = Array.from({ length: 2 ** 20 + 2 }, (_, i) => String(1e7 + i));

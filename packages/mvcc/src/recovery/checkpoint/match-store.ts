@@ -1,13 +1,13 @@
 // Whether a loaded checkpoint describes the store beside it. Neither test scans the store.
 
 import { StoreDigest } from "@kvorum/backends/digest";
-import type { RecordStore } from "../../buffer/record-store.js";
-import { RevisionSet } from "../../compaction/revision-set.js";
-import { lossError } from "../../error.js";
-import { emptyRevision } from "../../key-index/found-revision.js";
-import type { TreeIndex } from "../../key-index/tree-index.js";
-import { KeyValueReader } from "../../record/key-value.js";
-import type { RecordSizes } from "../../record/record-sizes.js";
+import type { RecordStore } from "../../buffer/record-store.ts";
+import { RevisionSet } from "../../compaction/revision-set.ts";
+import { lossError } from "../../error.ts";
+import { emptyRevision } from "../../key-index/found-revision.ts";
+import type { TreeIndex } from "../../key-index/tree-index.ts";
+import { KeyValueReader } from "../../record/key-value.ts";
+import type { RecordSizes } from "../../record/record-sizes.ts";
 
 interface Resumed {
   readonly index: TreeIndex;

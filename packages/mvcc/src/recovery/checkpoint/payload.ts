@@ -5,7 +5,7 @@ import {
   writeVarint,
   writeVarint64,
 } from "@kvorum/base";
-import { ByteRun } from "../../key-index/packed/byte-run.js";
+import { ByteRun } from "../../key-index/packed/byte-run.ts";
 
 /** Encodes a sequence of numbers and texts for `PayloadReader`. */
 export class PayloadWriter {

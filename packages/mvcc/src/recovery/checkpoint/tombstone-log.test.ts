@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import type { FileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { TombstoneLog } from "./tombstone-log.js";
+import { TombstoneLog } from "./tombstone-log.ts";
 
 // Node ends a process that leaves an open file to the garbage collector.
 test("notes that can't be cut to their end still close their file", async () => {

@@ -1,16 +1,16 @@
 import { dirname } from "node:path";
 import type { File } from "@kvorum/base";
-import type { Tombstone } from "../../types.js";
+import type { Tombstone } from "../../types.ts";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
   encodeHeader,
   removeIfPresent,
   TOMBSTONES_ENDING,
-} from "./checkpoint-location.js";
-import { FrameWriter } from "./frame-file.js";
-import { limits } from "./limits.js";
-import { PayloadWriter } from "./payload.js";
+} from "./checkpoint-location.ts";
+import { FrameWriter } from "./frame-file.ts";
+import { limits } from "./limits.ts";
+import { PayloadWriter } from "./payload.ts";
 
 /**
  * A log of the tombstones that compactions delete after a checkpoint. A key that was deleted and

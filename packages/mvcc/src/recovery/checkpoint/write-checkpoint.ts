@@ -1,19 +1,19 @@
 import { dirname } from "node:path";
 import { cleanUpAfter, type File } from "@kvorum/base";
-import type { TreeIndex } from "../../key-index/tree-index.js";
-import type { RecordSizes } from "../../record/record-sizes.js";
+import type { TreeIndex } from "../../key-index/tree-index.ts";
+import type { RecordSizes } from "../../record/record-sizes.ts";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
   encodeHeader,
   INDEX_ENDING,
   removeIfPresent,
-} from "./checkpoint-location.js";
-import type { DeltaFrame } from "./delta-frame.js";
-import { EntryWriter } from "./entry-codec.js";
-import { type FrameKind, FrameWriter } from "./frame-file.js";
-import { limits } from "./limits.js";
-import { PayloadWriter } from "./payload.js";
+} from "./checkpoint-location.ts";
+import type { DeltaFrame } from "./delta-frame.ts";
+import { EntryWriter } from "./entry-codec.ts";
+import { type FrameKind, FrameWriter } from "./frame-file.ts";
+import { limits } from "./limits.ts";
+import { PayloadWriter } from "./payload.ts";
 
 export interface CheckpointSource {
   readonly index: TreeIndex;

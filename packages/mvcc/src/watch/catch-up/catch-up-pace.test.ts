@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { StreamHarness } from "../testing/stream-harness.js";
+import { StreamHarness } from "../testing/stream-harness.ts";
 
 /** Watches 3,000 revisions of 2 kB, whose old values take 0.05 ms each. */
 async function catchUp({ writesPerTurn }: { writesPerTurn: number }) {

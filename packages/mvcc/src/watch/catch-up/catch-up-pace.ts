@@ -1,8 +1,8 @@
 import { type MainRevision, TimeBudget } from "@kvorum/base";
-import { kvBytesOf } from "../../events/packed-deletions.js";
-import { watchLimits } from "../limits.js";
-import type { WatchCore } from "../watch-core.js";
-import { type LogSlice, lowerBound } from "./event-log.js";
+import { kvBytesOf } from "../../events/packed-deletions.ts";
+import { watchLimits } from "../limits.ts";
+import type { WatchCore } from "../watch-core.ts";
+import { type LogSlice, lowerBound } from "./event-log.ts";
 
 /**
  * Keeps catch-up time slices short while few watchers lag and little is written. All watchers of a

@@ -1,9 +1,9 @@
 import type { mvccpb } from "@kvorum/api";
 import { beforeEach, describe, expect, it, vi } from "vitest";
-import { watchLimits } from "../limits.js";
-import { FakeOutput } from "../testing/fake-output.js";
-import { createRequest } from "../testing/requests.js";
-import { StreamHarness, useLongEventLog } from "../testing/stream-harness.js";
+import { watchLimits } from "../limits.ts";
+import { FakeOutput } from "../testing/fake-output.ts";
+import { createRequest } from "../testing/requests.ts";
+import { StreamHarness, useLongEventLog } from "../testing/stream-harness.ts";
 
 let harness: StreamHarness;
 let { store, clock, hub, output, stream }: StreamHarness = new StreamHarness();

@@ -1,12 +1,12 @@
 import { type MainRevision, rethrowInvariant } from "@kvorum/base";
-import { watchLimits } from "../limits.js";
-import { rangeOf } from "../selector.js";
-import type { WatchCore } from "../watch-core.js";
-import type { HubStream, Selector, Watcher } from "../watcher.js";
-import { CatchUpPace } from "./catch-up-pace.js";
-import type { LogSlice } from "./event-log.js";
-import { SliceCache } from "./slice-cache.js";
-import { SliceReader } from "./slice-reader.js";
+import { watchLimits } from "../limits.ts";
+import { rangeOf } from "../selector.ts";
+import type { WatchCore } from "../watch-core.ts";
+import type { HubStream, Selector, Watcher } from "../watcher.ts";
+import { CatchUpPace } from "./catch-up-pace.ts";
+import type { LogSlice } from "./event-log.ts";
+import { SliceCache } from "./slice-cache.ts";
+import { SliceReader } from "./slice-reader.ts";
 
 /**
  * Brings lagging watchers to the present, in turns of at most `watchersPerRoundMax` watchers:

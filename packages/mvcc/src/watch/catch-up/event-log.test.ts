@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
-import { watchLimits } from "../limits.js";
-import { StreamHarness } from "../testing/stream-harness.js";
-import { EventLog } from "./event-log.js";
+import { watchLimits } from "../limits.ts";
+import { StreamHarness } from "../testing/stream-harness.ts";
+import { EventLog } from "./event-log.ts";
 
 const { recentRevisionsMax, recentBytesMax, unasked } = watchLimits;
 

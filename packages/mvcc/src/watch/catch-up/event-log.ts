@@ -1,9 +1,9 @@
 import type { MainRevision } from "@kvorum/base";
-import { isPacked, kvBytesOf } from "../../events/packed-deletions.js";
-import type { RevisionEvents, StoreEvent, WatchSource } from "../../types.js";
-import { encodeEventField } from "../delivery/wire.js";
-import { watchLimits } from "../limits.js";
-import type { EventsByKey } from "./events-by-key.js";
+import { isPacked, kvBytesOf } from "../../events/packed-deletions.ts";
+import type { RevisionEvents, StoreEvent, WatchSource } from "../../types.ts";
+import { encodeEventField } from "../delivery/wire.ts";
+import { watchLimits } from "../limits.ts";
+import type { EventsByKey } from "./events-by-key.ts";
 
 /** Counts the wire bytes that a group of events keeps. */
 export interface KeptBytes {

@@ -1,4 +1,4 @@
-import type { KeyRange } from "../../key-index/packed/key-tree.js";
+import type { KeyRange } from "../../key-index/packed/key-tree.ts";
 
 /** Indexes many events by key, so that each of many watchers finds its few without a full scan. */
 export class EventsByKey<Logged extends { readonly event: { readonly key: string } }> {

@@ -1,8 +1,8 @@
 import { expect, test, vi } from "vitest";
-import { watchLimits } from "../limits.js";
-import { FakeOutput } from "../testing/fake-output.js";
-import { createRequest } from "../testing/requests.js";
-import { StreamHarness, useLongEventLog } from "../testing/stream-harness.js";
+import { watchLimits } from "../limits.ts";
+import { FakeOutput } from "../testing/fake-output.ts";
+import { createRequest } from "../testing/requests.ts";
+import { StreamHarness, useLongEventLog } from "../testing/stream-harness.ts";
 
 /** Many watchers come back at once, and find what they missed in the recent revisions. */
 

@@ -1,12 +1,12 @@
 import { expect, test, vi } from "vitest";
-import type { StoreEvent, WatchSource } from "../../types.js";
-import { watchLimits } from "../limits.js";
-import { FakeOutput } from "../testing/fake-output.js";
-import { ManualClock } from "../testing/manual-clock.js";
-import { createRequest } from "../testing/requests.js";
-import { StreamHarness } from "../testing/stream-harness.js";
-import { EventLog, type LogSlice } from "./event-log.js";
-import { SliceCache } from "./slice-cache.js";
+import type { StoreEvent, WatchSource } from "../../types.ts";
+import { watchLimits } from "../limits.ts";
+import { FakeOutput } from "../testing/fake-output.ts";
+import { ManualClock } from "../testing/manual-clock.ts";
+import { createRequest } from "../testing/requests.ts";
+import { StreamHarness } from "../testing/stream-harness.ts";
+import { EventLog, type LogSlice } from "./event-log.ts";
+import { SliceCache } from "./slice-cache.ts";
 
 const putOf = (bytes: number) =>
   ({ type: "put", key: "k", kv: Buffer.alloc(bytes), revision: {} }) as unknown as StoreEvent;

@@ -1,8 +1,8 @@
 import type { Clock, MainRevision, Timer } from "@kvorum/base";
-import { limits } from "../../limits.js";
-import type { RevisionEvents } from "../../types.js";
-import { watchLimits } from "../limits.js";
-import { type KeptBytes, LoggedRevision, type LogSlice, revisionBytes } from "./event-log.js";
+import { limits } from "../../limits.ts";
+import type { RevisionEvents } from "../../types.ts";
+import { watchLimits } from "../limits.ts";
+import { type KeptBytes, LoggedRevision, type LogSlice, revisionBytes } from "./event-log.ts";
 
 /** All revisions with events in [from, next), as the store has read them. */
 export interface PastEventsRead {

@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import type { StoreEvent, WatchSource } from "../../types.js";
-import { responseKind, selects } from "../selector.js";
-import type { Selector } from "../watcher.js";
-import { LoggedRevision } from "./event-log.js";
-import { SliceReader } from "./slice-reader.js";
+import type { StoreEvent, WatchSource } from "../../types.ts";
+import { responseKind, selects } from "../selector.ts";
+import type { Selector } from "../watcher.ts";
+import { LoggedRevision } from "./event-log.ts";
+import { SliceReader } from "./slice-reader.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
 const KEYS = 4_000;

@@ -1,21 +1,21 @@
 import type { MainRevision } from "@kvorum/base";
-import { isPacked } from "../../events/packed-deletions.js";
-import type { WatchSource } from "../../types.js";
-import { Batch } from "../delivery/batch.js";
-import { EncodedEvents, passes } from "../delivery/encoded-events.js";
-import { encodeHead } from "../delivery/wire.js";
-import { watchLimits } from "../limits.js";
-import { mapKeyOf } from "../map-key.js";
-import { rangeOf, selects } from "../selector.js";
-import type { ResponseKind, Selector } from "../watcher.js";
+import { isPacked } from "../../events/packed-deletions.ts";
+import type { WatchSource } from "../../types.ts";
+import { Batch } from "../delivery/batch.ts";
+import { EncodedEvents, passes } from "../delivery/encoded-events.ts";
+import { encodeHead } from "../delivery/wire.ts";
+import { watchLimits } from "../limits.ts";
+import { mapKeyOf } from "../map-key.ts";
+import { rangeOf, selects } from "../selector.ts";
+import type { ResponseKind, Selector } from "../watcher.ts";
 import {
   type LoggedEvent,
   type LoggedRevision,
   type LogSlice,
   lowerBound,
   unpackLogged,
-} from "./event-log.js";
-import { EventsByKey } from "./events-by-key.js";
+} from "./event-log.ts";
+import { EventsByKey } from "./events-by-key.ts";
 
 /** What a watcher gets out of a slice. */
 export interface Portion {

@@ -1,6 +1,6 @@
 import { lastingCopy, type MainRevision } from "@kvorum/base";
-import { watchLimits } from "../limits.js";
-import type { UnreadEvents } from "./unread-events.js";
+import { watchLimits } from "../limits.ts";
+import type { UnreadEvents } from "./unread-events.ts";
 
 /** The events of one response, shared by any number of watchers whose next revision is `from`. */
 export class Batch {

@@ -2,10 +2,10 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test, vi } from "vitest";
-import { FakeOutput } from "../testing/fake-output.js";
-import { createRequest } from "../testing/requests.js";
-import { StreamHarness } from "../testing/stream-harness.js";
-import { DeliveryQueue } from "./delivery-queue.js";
+import { FakeOutput } from "../testing/fake-output.ts";
+import { createRequest } from "../testing/requests.ts";
+import { StreamHarness } from "../testing/stream-harness.ts";
+import { DeliveryQueue } from "./delivery-queue.ts";
 
 test("a queue that never runs empty lets go of what it has sent", async () => {
   const harness = new StreamHarness();

@@ -1,10 +1,10 @@
-import { watchLimits } from "../limits.js";
-import type { FrameSpace, WatchCounters, WatchOutput } from "../output.js";
-import type { Recipients, Watcher } from "../watcher.js";
-import type { Batch } from "./batch.js";
-import { type Delivery, responseSize } from "./recipients.js";
-import { piecesOf, wholeResponses } from "./response-chunks.js";
-import { writeResponses } from "./write-responses.js";
+import { watchLimits } from "../limits.ts";
+import type { FrameSpace, WatchCounters, WatchOutput } from "../output.ts";
+import type { Recipients, Watcher } from "../watcher.ts";
+import type { Batch } from "./batch.ts";
+import { type Delivery, responseSize } from "./recipients.ts";
+import { piecesOf, wholeResponses } from "./response-chunks.ts";
+import { writeResponses } from "./write-responses.ts";
 
 /** gRPC's message prefix: compressed flag and length. */
 const PREFIX_BYTES = 5;

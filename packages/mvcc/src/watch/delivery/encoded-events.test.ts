@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { beforeEach, expect, it, vi } from "vitest";
-import { limits } from "../../limits.js";
-import { watchLimits } from "../limits.js";
-import { StreamHarness } from "../testing/stream-harness.js";
+import { limits } from "../../limits.ts";
+import { watchLimits } from "../limits.ts";
+import { StreamHarness } from "../testing/stream-harness.ts";
 
 const KEYS = 600;
 const keys = Array.from({ length: KEYS }, (_, i) => `k${String(i).padStart(3, "0")}`);

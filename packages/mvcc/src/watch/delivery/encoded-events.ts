@@ -1,10 +1,10 @@
-import { isPacked } from "../../events/packed-deletions.js";
-import { limits } from "../../limits.js";
-import type { KeyAt, WatchSource } from "../../types.js";
-import { type LoggedEvent, unpackLogged } from "../catch-up/event-log.js";
-import { watchLimits } from "../limits.js";
-import type { ResponseKind } from "../watcher.js";
-import { UnreadEvents } from "./unread-events.js";
+import { isPacked } from "../../events/packed-deletions.ts";
+import { limits } from "../../limits.ts";
+import type { KeyAt, WatchSource } from "../../types.ts";
+import { type LoggedEvent, unpackLogged } from "../catch-up/event-log.ts";
+import { watchLimits } from "../limits.ts";
+import type { ResponseKind } from "../watcher.ts";
+import { UnreadEvents } from "./unread-events.ts";
 
 /** The events of one response while they are gathered. */
 export class EncodedEvents {

@@ -1,5 +1,5 @@
-import type { Cohort, Recipients, Watcher } from "../watcher.js";
-import type { Batch } from "./batch.js";
+import type { Cohort, Recipients, Watcher } from "../watcher.ts";
+import type { Batch } from "./batch.ts";
 
 /** One batch for watchers of one stream whose id fields have one length. */
 export interface Delivery {

@@ -1,7 +1,7 @@
-import { watchLimits } from "../limits.js";
-import type { ResponsePiece } from "../output.js";
-import { areLarge, type Batch } from "./batch.js";
-import { FRAGMENT_FIELD } from "./wire.js";
+import { watchLimits } from "../limits.ts";
+import type { ResponsePiece } from "../output.ts";
+import { areLarge, type Batch } from "./batch.ts";
+import { FRAGMENT_FIELD } from "./wire.ts";
 
 /** The recipient of a batch. */
 export interface Addressee {

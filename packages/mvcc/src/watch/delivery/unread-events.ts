@@ -1,8 +1,8 @@
 import type { RawKeyValue } from "@kvorum/api";
-import { appendEvent, unpacked } from "../../events/packed-deletions.js";
-import type { StoreEvent, UnreadKeyValues } from "../../types.js";
-import { watchLimits } from "../limits.js";
-import { encodeEventField, eventFieldBytes } from "./wire.js";
+import { appendEvent, unpacked } from "../../events/packed-deletions.ts";
+import type { StoreEvent, UnreadKeyValues } from "../../types.ts";
+import { watchLimits } from "../limits.ts";
+import { encodeEventField, eventFieldBytes } from "./wire.ts";
 
 /**
  * The later events of a long revision, as when many keys are deleted at once. Each response encodes

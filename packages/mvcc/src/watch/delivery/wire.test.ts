@@ -1,8 +1,8 @@
 import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { describe, expect, it } from "vitest";
-import type { StoreEvent } from "../../types.js";
-import { testHeader } from "../testing/requests.js";
-import { encodeControlResponse, encodeEventField, encodeHead, encodeIdField } from "./wire.js";
+import type { StoreEvent } from "../../types.ts";
+import { testHeader } from "../testing/requests.ts";
+import { encodeControlResponse, encodeEventField, encodeHead, encodeIdField } from "./wire.ts";
 
 const { WatchResponse } = etcdserverpb;
 

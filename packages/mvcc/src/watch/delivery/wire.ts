@@ -1,7 +1,7 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { varintSize, varintSize64, writeVarint, writeVarint64 } from "@kvorum/base";
-import { kvBytesOf } from "../../events/packed-deletions.js";
-import type { StoreEvent } from "../../types.js";
+import { kvBytesOf } from "../../events/packed-deletions.ts";
+import type { StoreEvent } from "../../types.ts";
 
 /**
  * Wire bytes of WatchResponse and Event, written by hand because one event goes to thousands of

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { Batch } from "./batch.js";
-import type { Delivery } from "./recipients.js";
-import { encodeHead, encodeIdField } from "./wire.js";
-import { writeResponses } from "./write-responses.js";
+import { Batch } from "./batch.ts";
+import type { Delivery } from "./recipients.ts";
+import { encodeHead, encodeIdField } from "./wire.ts";
+import { writeResponses } from "./write-responses.ts";
 
 const PREFIX_BYTES = 5;
 

@@ -1,5 +1,5 @@
-import type { Recipients } from "../watcher.js";
-import { type Delivery, responseSize } from "./recipients.js";
+import type { Recipients } from "../watcher.ts";
+import { type Delivery, responseSize } from "./recipients.ts";
 
 const PREFIX_BYTES = 5;
 

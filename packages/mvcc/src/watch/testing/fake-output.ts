@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@kvorum/api";
-import type { FrameSpace, WatchOutput } from "../output.js";
+import type { FrameSpace, WatchOutput } from "../output.ts";
 
 /** Decodes and keeps what a stream sends; takes it all until `accepts` says otherwise. */
 export class FakeOutput implements WatchOutput {

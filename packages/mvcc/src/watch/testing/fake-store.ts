@@ -1,6 +1,6 @@
 import { mvccpb, type RawKeyValue } from "@kvorum/api";
 import { latin1ToBytes, type MainRevision } from "@kvorum/base";
-import type { KeyRange } from "../../key-index/packed/key-tree.js";
+import type { KeyRange } from "../../key-index/packed/key-tree.ts";
 import type {
   KeyAt,
   PastEvents,
@@ -9,7 +9,7 @@ import type {
   UnreadKeyValues,
   WatchSink,
   WatchSource,
-} from "../../types.js";
+} from "../../types.ts";
 
 export type Change =
   | { readonly type: "put"; readonly key: string; readonly value: string }

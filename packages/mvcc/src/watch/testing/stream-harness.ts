@@ -1,12 +1,12 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { onTestFinished, vi } from "vitest";
-import { watchLimits } from "../limits.js";
-import { WatchHub } from "../watch-hub.js";
-import type { WatchStream } from "../watch-stream.js";
-import { FakeOutput } from "./fake-output.js";
-import { FakeStore } from "./fake-store.js";
-import { ManualClock } from "./manual-clock.js";
-import { createRequest, testHeader } from "./requests.js";
+import { watchLimits } from "../limits.ts";
+import { WatchHub } from "../watch-hub.ts";
+import type { WatchStream } from "../watch-stream.ts";
+import { FakeOutput } from "./fake-output.ts";
+import { FakeStore } from "./fake-store.ts";
+import { ManualClock } from "./manual-clock.ts";
+import { createRequest, testHeader } from "./requests.ts";
 
 export const PROGRESS_MS = 600_000;
 

@@ -1,10 +1,10 @@
 import type { Clock } from "@kvorum/base";
 import type { Metadata, Peer } from "@kvorum/grpc";
-import type { HttpResponse } from "../../shared/http/handler.js";
-import type { GatewayLimits } from "./limits.js";
-import type { LongJson } from "./long-json.js";
-import type { Route } from "./routes.js";
-import type { UnreadJson } from "./unread-json.js";
+import type { HttpResponse } from "../../shared/http/handler.ts";
+import type { GatewayLimits } from "./limits.ts";
+import type { LongJson } from "./long-json.ts";
+import type { Route } from "./routes.ts";
+import type { UnreadJson } from "./unread-json.ts";
 
 /** Bytes of the calls' messages as gRPC would carry them. */
 export interface Traffic {

@@ -1,7 +1,7 @@
 import type { Timer } from "@kvorum/base";
 import { Status, type StatusCode, type StreamCall, type UnaryCall } from "@kvorum/grpc";
-import type { CallContext } from "./call-context.js";
-import type { Refusal } from "./refusal.js";
+import type { CallContext } from "./call-context.ts";
+import type { Refusal } from "./refusal.ts";
 
 const DEADLINE: Refusal = {
   code: Status.DEADLINE_EXCEEDED,

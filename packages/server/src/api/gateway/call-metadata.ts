@@ -1,5 +1,5 @@
 import type { Metadata } from "@kvorum/grpc";
-import type { HttpRequest } from "../../shared/http/handler.js";
+import type { HttpRequest } from "../../shared/http/handler.ts";
 
 const PREFIX = "grpc-metadata-";
 const PRINTABLE = /^[\x20-\x7e]*$/;

@@ -15,9 +15,9 @@ import { FUZZ_TIMEOUT_MS, fuzz, type Mutator, varint } from "@kvorum/base/testin
 import { type Method, type MethodTable, Status } from "@kvorum/grpc";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
-import { JsonGateway } from "./json-gateway.js";
-import { createRoutes } from "./routes.js";
+import type { HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
+import { JsonGateway } from "./json-gateway.ts";
+import { createRoutes } from "./routes.ts";
 
 const ANY_JSON = await fc.sample(fc.json({ maxDepth: 2 }), { seed: 1, numRuns: 1_000 });
 

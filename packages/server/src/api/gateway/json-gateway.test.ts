@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { serve, stopServing, WATCH } from "./testing/served-gateway.js";
+import { serve, stopServing, WATCH } from "./testing/served-gateway.ts";
 
 test("a request that is passed on after its client has gone opens no call", async () => {
   const stream = vi.fn();

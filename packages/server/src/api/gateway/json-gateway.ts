@@ -2,20 +2,20 @@ import type { IncomingMessage } from "node:http";
 import { apiError } from "@kvorum/api";
 import { type Clock, messageOf, startLivenessTimer } from "@kvorum/base";
 import { type MethodTable, type Peer, Status, UploadBudget } from "@kvorum/grpc";
-import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
-import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.js";
-import type { CallContext, Traffic } from "./call-context.js";
-import { CallMetadata, readTimeoutMs } from "./call-metadata.js";
-import { type GatewayLimits, gatewayLimits } from "./limits.js";
-import { LongJson } from "./long-json.js";
-import { refusalOf } from "./refusal.js";
-import { type HeldBodies, readMessages, valueBytesMaxOf } from "./request-messages.js";
-import { respondRefusal } from "./respond-json.js";
-import { createRoutes, type Route } from "./routes.js";
-import { StreamJsonCall } from "./stream-json-call.js";
-import { UnaryJsonCall } from "./unary-json-call.js";
-import { UnreadJson } from "./unread-json.js";
-import type { WebSocketServer } from "./websocket-server.js";
+import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
+import type { CallContext, Traffic } from "./call-context.ts";
+import { CallMetadata, readTimeoutMs } from "./call-metadata.ts";
+import { type GatewayLimits, gatewayLimits } from "./limits.ts";
+import { LongJson } from "./long-json.ts";
+import { refusalOf } from "./refusal.ts";
+import { type HeldBodies, readMessages, valueBytesMaxOf } from "./request-messages.ts";
+import { respondRefusal } from "./respond-json.ts";
+import { createRoutes, type Route } from "./routes.ts";
+import { StreamJsonCall } from "./stream-json-call.ts";
+import { UnaryJsonCall } from "./unary-json-call.ts";
+import { UnreadJson } from "./unread-json.ts";
+import type { WebSocketServer } from "./websocket-server.ts";
 
 export interface JsonGatewayOptions {
   /** The same guarded methods that the gRPC server has. */
@@ -135,7 +135,7 @@ export class JsonGateway {
   }
 
   async #loadWebSockets(): Promise<WebSocketServer> {
-    const { WebSocketServer } = await import("./websocket-server.js");
+    const { WebSocketServer } = await import("./websocket-server.ts");
     const limits = this.#limits;
     return new WebSocketServer({
       handler: this.handler,

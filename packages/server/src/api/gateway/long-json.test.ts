@@ -2,9 +2,9 @@ import { etcdserverpb, JsonMethods } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { afterEach, expect, test, vi } from "vitest";
-import { gatewayLimits } from "./limits.js";
-import { LongJson } from "./long-json.js";
-import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
+import { gatewayLimits } from "./limits.ts";
+import { LongJson } from "./long-json.ts";
+import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.ts";
 
 afterEach(stopServing);
 

@@ -1,10 +1,10 @@
 import { type JsonMethod, messageToJsonPieces } from "@kvorum/api";
 import { type Clock, Fifo, TimeBudget } from "@kvorum/base";
 import type { MessagePart, SendBufferState } from "@kvorum/grpc";
-import type { GatewayLimits } from "./limits.js";
-import { lengthOfParts, wholeOfParts } from "./message-parts.js";
-import { malformedResponse, type Refusal } from "./refusal.js";
-import type { UnreadJson } from "./unread-json.js";
+import type { GatewayLimits } from "./limits.ts";
+import { lengthOfParts, wholeOfParts } from "./message-parts.ts";
+import { malformedResponse, type Refusal } from "./refusal.ts";
+import type { UnreadJson } from "./unread-json.ts";
 
 /** A message to convert to JSON. */
 export interface LongMessage {

@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import type { UnaryCall } from "@kvorum/grpc";
 import { afterEach, expect, test } from "vitest";
-import { ask, begin, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
+import { ask, begin, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.ts";
 
 afterEach(stopServing);
 

@@ -1,8 +1,8 @@
 import type { Clock } from "@kvorum/base";
 import type { Upload, UploadBudget, Uploader } from "@kvorum/grpc";
-import type { Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
-import type { HttpRequest } from "../../shared/http/handler.js";
-import type { GatewayLimits } from "./limits.js";
+import type { Waiter, WorkQueue } from "../../shared/admission/work-queue.ts";
+import type { HttpRequest } from "../../shared/http/handler.ts";
+import type { GatewayLimits } from "./limits.ts";
 
 /** What a body waits for. All requests of a gateway share the work queue and the upload budget. */
 export interface BodyPace {

@@ -1,9 +1,9 @@
 import { JsonError, type JsonMethod, JsonValues, jsonToMessage } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
-import type { HttpRequest } from "../../shared/http/handler.js";
-import type { GatewayLimits } from "./limits.js";
-import { type BodyPace, PacedBody } from "./paced-body.js";
-import { type Refusal, refusalOf } from "./refusal.js";
+import type { HttpRequest } from "../../shared/http/handler.ts";
+import type { GatewayLimits } from "./limits.ts";
+import { type BodyPace, PacedBody } from "./paced-body.ts";
+import { type Refusal, refusalOf } from "./refusal.ts";
 
 /** Bytes of incomplete requests, over all calls. */
 export interface HeldBodies {

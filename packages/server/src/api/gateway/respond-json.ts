@@ -1,6 +1,6 @@
 import { Status } from "@kvorum/grpc";
-import type { HttpResponse } from "../../shared/http/handler.js";
-import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
+import type { HttpResponse } from "../../shared/http/handler.ts";
+import { httpStatusOf, type Refusal, refusalJson } from "./refusal.ts";
 
 /** The gRPC metadata that the response to a successful call carries as headers. */
 export const CALL_HEADERS = { "Grpc-Metadata-Content-Type": "application/grpc" } as const;

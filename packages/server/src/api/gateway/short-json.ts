@@ -1,5 +1,5 @@
 import { type JsonMethod, messageToJson } from "@kvorum/api";
-import { malformedResponse, type Refusal } from "./refusal.js";
+import { malformedResponse, type Refusal } from "./refusal.ts";
 
 /** @returns undefined if the message is malformed; its call has then been aborted */
 export function shortJson(

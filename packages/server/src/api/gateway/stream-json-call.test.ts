@@ -12,7 +12,7 @@ import {
   serve,
   stopServing,
   WATCH,
-} from "./testing/served-gateway.js";
+} from "./testing/served-gateway.ts";
 
 afterEach(stopServing);
 

@@ -7,14 +7,14 @@ import {
   type StatusCode,
   type StreamCall,
 } from "@kvorum/grpc";
-import { writeApart } from "../../shared/http/write-apart.js";
-import type { CallContext } from "./call-context.js";
-import { CallEnd } from "./call-end.js";
-import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./message-parts.js";
-import { httpStatusOf, type Refusal, refusalJson } from "./refusal.js";
-import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./respond-json.js";
-import { shortJson } from "./short-json.js";
-import { type JsonPosition, StreamedJson } from "./streamed-json.js";
+import { writeApart } from "../../shared/http/write-apart.ts";
+import type { CallContext } from "./call-context.ts";
+import { CallEnd } from "./call-end.ts";
+import { bytesOfParts, lengthOfParts, messagesOfFrames, tooLongText } from "./message-parts.ts";
+import { httpStatusOf, type Refusal, refusalJson } from "./refusal.ts";
+import { CALL_HEADERS, JSON_TYPE, respondRefusal } from "./respond-json.ts";
+import { shortJson } from "./short-json.ts";
+import { type JsonPosition, StreamedJson } from "./streamed-json.ts";
 
 /** Approximate memory overhead of a queued message. */
 const MESSAGE_OVERHEAD_BYTES = 128;

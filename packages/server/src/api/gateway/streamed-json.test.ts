@@ -3,8 +3,8 @@ import type { IncomingMessage } from "node:http";
 import { etcdserverpb } from "@kvorum/api";
 import { Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { afterEach, expect, test, vi } from "vitest";
-import type { GatewayLimits } from "./limits.js";
-import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.js";
+import type { GatewayLimits } from "./limits.ts";
+import { ask, begin, ended, RANGE, serve, stopServing, WATCH } from "./testing/served-gateway.ts";
 
 afterEach(stopServing);
 

@@ -1,9 +1,9 @@
 import { JsonEncoder } from "@kvorum/api";
 import { Fifo } from "@kvorum/base";
 import type { MessagePart } from "@kvorum/grpc";
-import type { CallContext } from "./call-context.js";
-import type { LongMessage } from "./long-json.js";
-import { lengthOfParts } from "./message-parts.js";
+import type { CallContext } from "./call-context.ts";
+import type { LongMessage } from "./long-json.ts";
+import { lengthOfParts } from "./message-parts.ts";
 
 /** Whether a part begins the text, and whether it ends it. */
 export interface JsonPosition {

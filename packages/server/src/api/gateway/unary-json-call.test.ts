@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { WorkQueue } from "../../shared/admission/work-queue.js";
+import { WorkQueue } from "../../shared/admission/work-queue.ts";
 import {
   ask,
   begin,
@@ -10,7 +10,7 @@ import {
   RANGE,
   serve,
   stopServing,
-} from "./testing/served-gateway.js";
+} from "./testing/served-gateway.ts";
 
 afterEach(stopServing);
 

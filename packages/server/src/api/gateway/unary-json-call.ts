@@ -8,13 +8,13 @@ import {
   type StatusCode,
   type UnaryCall,
 } from "@kvorum/grpc";
-import type { CallContext } from "./call-context.js";
-import { CallEnd } from "./call-end.js";
-import { bytesOfParts, lengthOfParts, tooLongText, wholeOfParts } from "./message-parts.js";
-import type { Refusal } from "./refusal.js";
-import { CALL_HEADERS, JSON_TYPE, respondJson, respondRefusal } from "./respond-json.js";
-import { shortJson } from "./short-json.js";
-import { StreamedJson } from "./streamed-json.js";
+import type { CallContext } from "./call-context.ts";
+import { CallEnd } from "./call-end.ts";
+import { bytesOfParts, lengthOfParts, tooLongText, wholeOfParts } from "./message-parts.ts";
+import type { Refusal } from "./refusal.ts";
+import { CALL_HEADERS, JSON_TYPE, respondJson, respondRefusal } from "./respond-json.ts";
+import { shortJson } from "./short-json.ts";
+import { StreamedJson } from "./streamed-json.ts";
 
 const RANGE = "/etcdserverpb.KV/Range";
 /** What a streamed response has read and not yet converted: about one large value. */

@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 import { StalledReaders, type UnreadResponse } from "@kvorum/grpc";
-import type { HttpResponse } from "../../shared/http/handler.js";
+import type { HttpResponse } from "../../shared/http/handler.ts";
 
 /** The memory that long JSON responses hold until their clients read them. */
 export class UnreadJson {

@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { asBuffer } from "@kvorum/base";
 import type { WebSocket } from "ws";
-import type { HttpResponse } from "../../shared/http/handler.js";
+import type { HttpResponse } from "../../shared/http/handler.ts";
 
 const NEWLINE = 0x0a;
 const NORMAL_CLOSURE = 1000;

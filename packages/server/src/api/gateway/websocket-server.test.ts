@@ -3,7 +3,7 @@ import { connect } from "node:net";
 import { etcdserverpb } from "@kvorum/api";
 import { Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { afterEach, expect, test, vi } from "vitest";
-import { openWebSocket } from "./testing/open-websocket.js";
+import { openWebSocket } from "./testing/open-websocket.ts";
 import {
   ask,
   ended,
@@ -12,7 +12,7 @@ import {
   servedPort,
   stopServing,
   WATCH,
-} from "./testing/served-gateway.js";
+} from "./testing/served-gateway.ts";
 
 afterEach(stopServing);
 

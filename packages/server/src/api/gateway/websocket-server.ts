@@ -1,10 +1,10 @@
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { WebSocketServer as Handshakes, type WebSocket } from "ws";
-import { isOfOtherSite } from "../../shared/http/browser-request.js";
-import type { HttpHandler, HttpRequest } from "../../shared/http/handler.js";
-import type { HeldBodies } from "./request-messages.js";
-import { WebSocketResponse } from "./websocket-response.js";
+import { isOfOtherSite } from "../../shared/http/browser-request.ts";
+import type { HttpHandler, HttpRequest } from "../../shared/http/handler.ts";
+import type { HeldBodies } from "./request-messages.ts";
+import { WebSocketResponse } from "./websocket-response.ts";
 
 export interface WebSocketServerOptions {
   /** Serves each WebSocket as one POST request. */

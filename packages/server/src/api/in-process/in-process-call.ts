@@ -14,7 +14,7 @@ import {
   type TransportLimits,
   type UnaryCall,
 } from "@kvorum/grpc";
-import { copyParts, lengthOfParts, messagesOfFrames } from "../gateway/message-parts.js";
+import { copyParts, lengthOfParts, messagesOfFrames } from "../gateway/message-parts.ts";
 
 /** What a call needs of the server, and of its client's connection. */
 export interface InProcessHost {

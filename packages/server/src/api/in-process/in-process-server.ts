@@ -2,8 +2,8 @@ import { apiError } from "@kvorum/api";
 import { assert, type Clock, Fifo } from "@kvorum/base";
 import type { InProcessCarrier, StreamOwner } from "@kvorum/client/relay";
 import type { MethodTable, TransportLimits } from "@kvorum/grpc";
-import { createInnerPeer } from "../../shared/http/inner-peer.js";
-import { InProcessCall, type InProcessHost } from "./in-process-call.js";
+import { createInnerPeer } from "../../shared/http/inner-peer.ts";
+import { InProcessCall, type InProcessHost } from "./in-process-call.ts";
 
 export interface InProcessServerOptions {
   /** The same guarded methods that the gRPC server has. */

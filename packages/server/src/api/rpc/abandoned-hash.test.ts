@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { BufferedBackend } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startEmbedded } from "../../embed.js";
+import { startEmbedded } from "../../embed.ts";
 
 /** From now on a scan of the revisions begins again at its end, as in a store of any size. */
 function makeScansEndless() {

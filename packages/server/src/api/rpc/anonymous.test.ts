@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { etcdserverpb, v3electionpb, v3lockpb } from "@kvorum/api";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../embed.js";
+import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
 /** With authentication on, no call of any service is served to one who says nothing. */
 

@@ -1,6 +1,6 @@
 import type { TransportLimits } from "@kvorum/grpc";
-import type { ReplicationOptions } from "../../replication/replication-options.js";
-import type { ClientMemory } from "../../shared/admission/client-memory.js";
+import type { ReplicationOptions } from "../../replication/replication-options.ts";
+import type { ClientMemory } from "../../shared/admission/client-memory.ts";
 
 /** What a member admits with its memory. None of it concerns entries, which must always apply. */
 export interface MemoryLimits {

@@ -2,7 +2,7 @@ import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { startEmbedded } from "../../embed.js";
+import { startEmbedded } from "../../embed.ts";
 
 const SECRET = "open-sesame";
 const noPassword = { no_password: true };

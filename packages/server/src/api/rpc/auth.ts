@@ -8,20 +8,20 @@ import {
 } from "@kvorum/api";
 import { assert, messageOf } from "@kvorum/base";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
-import type { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.js";
-import { proposeRequest } from "../../replication/consensus/proposals/propose-once.js";
-import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
-import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { AuthApplied } from "../../state-machine/auth/auth-applier.js";
-import type { AuthInfo } from "../../state-machine/auth/auth-info.js";
-import { fitsAsKey } from "../../state-machine/auth/auth-records.js";
-import type { AuthStore } from "../../state-machine/auth/auth-store.js";
-import type { Passwords } from "../../state-machine/auth/passwords.js";
-import { failWith } from "./call/guard.js";
-import type { Identities } from "./call/identities.js";
-import { ownerOfCall } from "./call/owner-of-call.js";
-import { fail, type Responder } from "./response/responder.js";
+import type { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.ts";
+import { proposeRequest } from "../../replication/consensus/proposals/propose-once.ts";
+import type { Proposer } from "../../replication/consensus/proposals/proposer.ts";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { AuthApplied } from "../../state-machine/auth/auth-applier.ts";
+import type { AuthInfo } from "../../state-machine/auth/auth-info.ts";
+import { fitsAsKey } from "../../state-machine/auth/auth-records.ts";
+import type { AuthStore } from "../../state-machine/auth/auth-store.ts";
+import type { Passwords } from "../../state-machine/auth/passwords.ts";
+import { failWith } from "./call/guard.ts";
+import type { Identities } from "./call/identities.ts";
+import { ownerOfCall } from "./call/owner-of-call.ts";
+import { fail, type Responder } from "./response/responder.ts";
 
 const {
   AuthenticateRequest,

@@ -1,14 +1,14 @@
 import { type ApiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Method, UnaryCall } from "@kvorum/grpc";
-import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
-import type { Membership } from "../../replication/membership/membership.js";
-import { type ClusterMember, NO_CLIENT_URL } from "../../shared/cluster/cluster-member.js";
-import { refuse } from "../../state-machine/auth/auth-applier.js";
-import type { AuthStore } from "../../state-machine/auth/auth-store.js";
-import { failWith } from "./call/guard.js";
-import type { Identities } from "./call/identities.js";
-import { unary } from "./call/unary.js";
-import { fail, type Responder } from "./response/responder.js";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
+import type { Membership } from "../../replication/membership/membership.ts";
+import { type ClusterMember, NO_CLIENT_URL } from "../../shared/cluster/cluster-member.ts";
+import { refuse } from "../../state-machine/auth/auth-applier.ts";
+import type { AuthStore } from "../../state-machine/auth/auth-store.ts";
+import { failWith } from "./call/guard.ts";
+import type { Identities } from "./call/identities.ts";
+import { unary } from "./call/unary.ts";
+import { fail, type Responder } from "./response/responder.ts";
 
 const {
   MemberAddRequest,

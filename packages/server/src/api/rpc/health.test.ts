@@ -1,7 +1,7 @@
 import { healthpb } from "@kvorum/api";
 import type { UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { healthMethods } from "./health.js";
+import { healthMethods } from "./health.ts";
 
 const methods = new Map(healthMethods());
 

@@ -1,6 +1,6 @@
 import { decodeMessage, healthpb } from "@kvorum/api";
 import { type Method, Status } from "@kvorum/grpc";
-import { onRequest } from "./call/on-request.js";
+import { onRequest } from "./call/on-request.ts";
 
 const { HealthCheckRequest, HealthCheckResponse, HealthListRequest, HealthListResponse } = healthpb;
 const { SERVING, SERVICE_UNKNOWN } = healthpb.HealthCheckResponse_ServingStatus;

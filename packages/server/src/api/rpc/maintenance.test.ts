@@ -2,8 +2,8 @@ import { apiError } from "@kvorum/api";
 import { BackendError } from "@kvorum/backends";
 import { Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
-import type { ReadOwner } from "../../replication/consensus/read-index.js";
-import { MaintenanceService, type MaintenanceServiceOptions } from "./maintenance.js";
+import type { ReadOwner } from "../../replication/consensus/read-index.ts";
+import { MaintenanceService, type MaintenanceServiceOptions } from "./maintenance.ts";
 
 test.each([
   ["CLOSED", Status.UNAVAILABLE, /leader's snapshot, or stops: try again/, 0],

@@ -3,17 +3,17 @@ import { BackendError } from "@kvorum/backends";
 import { assert, type MemberId, messageOf, rethrowInvariant, type Semaphore } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
 import { isLoss } from "@kvorum/mvcc";
-import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
-import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
-import type { Downgrades } from "../../replication/membership/downgrades.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { onRequest } from "./call/on-request.js";
-import { ownerOfCall } from "./call/owner-of-call.js";
-import { unary } from "./call/unary.js";
-import { fail, type Responder } from "./response/responder.js";
-import { type SnapshotSource, sendSnapshot } from "./snapshot.js";
-import type { SnapshotSlots } from "./snapshot-slots.js";
+import type { Proposer } from "../../replication/consensus/proposals/proposer.ts";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
+import type { Downgrades } from "../../replication/membership/downgrades.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { onRequest } from "./call/on-request.ts";
+import { ownerOfCall } from "./call/owner-of-call.ts";
+import { unary } from "./call/unary.ts";
+import { fail, type Responder } from "./response/responder.ts";
+import { type SnapshotSource, sendSnapshot } from "./snapshot.ts";
+import type { SnapshotSlots } from "./snapshot-slots.ts";
 
 const {
   AlarmRequest,

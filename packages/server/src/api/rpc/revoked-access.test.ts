@@ -5,11 +5,11 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { apiError, etcdserverpb } from "@kvorum/api";
 import { Store } from "@kvorum/mvcc";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../embed.js";
-import { ReadIndexQueue } from "../../replication/consensus/read-index.js";
-import { openWebSocket } from "../gateway/testing/open-websocket.js";
-import { ChunkSender } from "./kv/chunk-sender.js";
-import { Pace } from "./response/pace.js";
+import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
+import { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
+import { openWebSocket } from "../gateway/testing/open-websocket.ts";
+import { ChunkSender } from "./kv/chunk-sender.ts";
+import { Pace } from "./response/pace.ts";
 
 /** What becomes of running calls and of tokens when users and roles change. */
 

@@ -2,20 +2,20 @@ import { apiError, etcdserverpb } from "@kvorum/api";
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import type { ReadOwner } from "../../replication/consensus/read-index.js";
-import { WorkQueue } from "../../shared/admission/work-queue.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { authLimits } from "../../state-machine/auth/limits.js";
-import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { enableUsers } from "../../testing/enable-users.js";
-import { openContent } from "../../testing/open-content.js";
-import { applyCallRules } from "./call/call-rules.js";
-import { Identities } from "./call/identities.js";
-import { KvService, type KvServiceOptions } from "./kv/kv.js";
-import { LeaseService, type LeaseServiceOptions } from "./lease/lease.js";
-import { WatchService } from "./watch/watch.js";
-import type { WatchHistory } from "./watch/watch-history.js";
+import type { ReadOwner } from "../../replication/consensus/read-index.ts";
+import { WorkQueue } from "../../shared/admission/work-queue.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { authLimits } from "../../state-machine/auth/limits.ts";
+import { RequestRefusals } from "../../state-machine/auth/request-refusals.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { enableUsers } from "../../testing/enable-users.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { applyCallRules } from "./call/call-rules.ts";
+import { Identities } from "./call/identities.ts";
+import { KvService, type KvServiceOptions } from "./kv/kv.ts";
+import { LeaseService, type LeaseServiceOptions } from "./lease/lease.ts";
+import { WatchService } from "./watch/watch.ts";
+import type { WatchHistory } from "./watch/watch-history.ts";
 
 /** What a user who may read some keys, and write none, gets from the services. */
 

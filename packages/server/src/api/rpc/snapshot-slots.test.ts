@@ -1,6 +1,6 @@
 import type { StreamCall } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
-import { SnapshotSlots } from "./snapshot-slots.js";
+import { SnapshotSlots } from "./snapshot-slots.ts";
 
 test("a download beyond the slots is refused, unless another has stalled", async () => {
   let nowMs = 0;

@@ -1,7 +1,7 @@
 import { ApiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { Status, type StreamCall } from "@kvorum/grpc";
-import { fail } from "./response/responder.js";
+import { fail } from "./response/responder.ts";
 
 /** A download whose client takes nothing for this long gives way. Source: as a revocable pin. */
 const STALLED_MS = 5_000;

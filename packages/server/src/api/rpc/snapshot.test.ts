@@ -1,7 +1,7 @@
 import { etcdserverpb, limits } from "@kvorum/api";
 import type { MessagePart, StreamCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { sendSnapshot } from "./snapshot.js";
+import { sendSnapshot } from "./snapshot.ts";
 
 const TRAILER_BYTES = 32;
 

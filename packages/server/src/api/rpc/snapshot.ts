@@ -1,7 +1,7 @@
 import { etcdserverpb, limits } from "@kvorum/api";
 import { varintSize, writeVarint } from "@kvorum/base";
 import type { MessageSource, StreamCall } from "@kvorum/grpc";
-import { Pace } from "./response/pace.js";
+import { Pace } from "./response/pace.ts";
 
 /** A snapshot file as a forward-only stream whose length is known before it begins. */
 export interface SnapshotStream {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
 import { afterAll, expect, test, vi } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../embed.js";
+import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
 const VALUE_BYTES = 1_000_000;
 const VALUES = 12;

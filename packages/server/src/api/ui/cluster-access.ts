@@ -1,7 +1,7 @@
 import type { DecodableType, etcdserverpb } from "@kvorum/api";
 import type { Metadata, Peer } from "@kvorum/grpc";
 import type { HostResponse } from "@kvorum/ui/host-api";
-import type { HttpHandler } from "../../shared/http/handler.js";
+import type { HttpHandler } from "../../shared/http/handler.ts";
 
 /** Who asks: the console's request. */
 export interface Asker {

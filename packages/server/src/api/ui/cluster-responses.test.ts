@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { findDiagnostics } from "./cluster-responses.js";
-import { asker, type FakeMember, fakeCluster } from "./testing/fake-cluster.js";
+import { findDiagnostics } from "./cluster-responses.ts";
+import { asker, type FakeMember, fakeCluster } from "./testing/fake-cluster.ts";
 
 const etcd = { id: 1n, name: "a", status: {} };
 const down = { id: 2n, name: "b" };

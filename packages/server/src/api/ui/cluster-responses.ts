@@ -4,10 +4,10 @@ import { ApiError, apiErrorName, encodeMessage, etcdserverpb, kvorumpb } from "@
 import { rethrowInvariant, utf8 } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import type { DiagnosticsResponse, SummaryResponse } from "@kvorum/ui/host-api";
-import { alarmsOf } from "./alarms.js";
-import type { Asker, ClusterAccess } from "./cluster-access.js";
-import { listMembers } from "./member-list.js";
-import { statusOf } from "./status-of.js";
+import { alarmsOf } from "./alarms.ts";
+import type { Asker, ClusterAccess } from "./cluster-access.ts";
+import { listMembers } from "./member-list.ts";
+import { statusOf } from "./status-of.ts";
 
 /** Errors that only a cluster with authentication enabled returns. */
 const REFUSALS_OF_USERS = new Set(["userEmpty", "permissionDenied", "invalidAuthToken"]);

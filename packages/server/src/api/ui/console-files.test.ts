@@ -1,6 +1,6 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { ConsoleFiles } from "./console-files.js";
+import { ConsoleFiles } from "./console-files.ts";
 
 test.each(["list", "readFile"] as const)("a failure of %s is not remembered", async (call) => {
   const fs = new MemoryFileSystem();

@@ -1,8 +1,8 @@
-export { isOfOtherSite, namesThisMachine } from "../../shared/http/browser-request.js";
-export type { HttpHandler } from "../../shared/http/handler.js";
-export type { Asker, ClusterAccess } from "./cluster-access.js";
-export { ConsoleFiles } from "./console-files.js";
-export { MemberConnections } from "./member-connections.js";
-export { RemoteApi } from "./remote-api.js";
-export { SAFE_HEADERS } from "./send-file.js";
-export { UiHost } from "./ui-host.js";
+export { isOfOtherSite, namesThisMachine } from "../../shared/http/browser-request.ts";
+export type { HttpHandler } from "../../shared/http/handler.ts";
+export type { Asker, ClusterAccess } from "./cluster-access.ts";
+export { ConsoleFiles } from "./console-files.ts";
+export { MemberConnections } from "./member-connections.ts";
+export { RemoteApi } from "./remote-api.ts";
+export { SAFE_HEADERS } from "./send-file.ts";
+export { UiHost } from "./ui-host.ts";

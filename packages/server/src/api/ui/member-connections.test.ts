@@ -3,8 +3,8 @@ import { encodeMessage, etcdserverpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { GrpcServer, type Method } from "@kvorum/grpc";
 import { afterEach, expect, it } from "vitest";
-import { MemberConnections } from "./member-connections.js";
-import { asker } from "./testing/fake-cluster.js";
+import { MemberConnections } from "./member-connections.ts";
+import { asker } from "./testing/fake-cluster.ts";
 
 const servers: Server[] = [];
 const grpcs: GrpcServer[] = [];

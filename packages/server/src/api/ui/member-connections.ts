@@ -3,10 +3,10 @@ import { type Clock, hexId, messageOf } from "@kvorum/base";
 import type { ClientOptions } from "@kvorum/client";
 import { Relay } from "@kvorum/client/relay";
 import { Status } from "@kvorum/grpc";
-import type { Asker } from "./cluster-access.js";
-import { uiLimits } from "./limits.js";
-import { RemoteApi } from "./remote-api.js";
-import { statusOfOther } from "./status-of.js";
+import type { Asker } from "./cluster-access.ts";
+import { uiLimits } from "./limits.ts";
+import { RemoteApi } from "./remote-api.ts";
+import { statusOfOther } from "./status-of.ts";
 
 export interface MemberConnectionsOptions {
   /** For every connection; the endpoints are tried before the URLs that a member has published. */

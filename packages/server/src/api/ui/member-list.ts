@@ -1,5 +1,5 @@
 import { encodeMessage, etcdserverpb } from "@kvorum/api";
-import type { Asker, ClusterAccess } from "./cluster-access.js";
+import type { Asker, ClusterAccess } from "./cluster-access.ts";
 
 export interface MemberList {
   readonly clusterId: bigint;

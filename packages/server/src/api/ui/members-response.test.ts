@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { readMembers } from "./members-response.js";
-import { asker, fakeCluster } from "./testing/fake-cluster.js";
+import { readMembers } from "./members-response.ts";
+import { asker, fakeCluster } from "./testing/fake-cluster.ts";
 
 it("shows each member by its own word, and why one does not respond", async () => {
   const alarm = "memberID:3  alarm:NOSPACE ";

@@ -1,11 +1,11 @@
 import { apiErrorText, encodeMessage, etcdserverpb } from "@kvorum/api";
 import { messageOf, rethrowInvariant } from "@kvorum/base";
 import type { MemberReport, MemberStatus, MembersResponse } from "@kvorum/ui/host-api";
-import { alarmsOf, isAlarm } from "./alarms.js";
-import type { Asker, ClusterAccess, MemberAccess } from "./cluster-access.js";
-import { type Figures, readFigures } from "./figures.js";
-import { listMembers } from "./member-list.js";
-import { statusOfOther } from "./status-of.js";
+import { alarmsOf, isAlarm } from "./alarms.ts";
+import type { Asker, ClusterAccess, MemberAccess } from "./cluster-access.ts";
+import { type Figures, readFigures } from "./figures.ts";
+import { listMembers } from "./member-list.ts";
+import { statusOfOther } from "./status-of.ts";
 
 /** What is known of one member; a text says why something could not be read. */
 interface Found {

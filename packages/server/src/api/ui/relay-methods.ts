@@ -8,7 +8,7 @@ import type {
   StreamCall,
   UnaryCall,
 } from "@kvorum/grpc";
-import { HISTORY } from "../rpc/watch/watch-history.js";
+import { HISTORY } from "../rpc/watch/watch-history.ts";
 
 const SERVICES = [
   etcdserverpb.KVDefinition,

@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { RemoteApi, type RemoteApiOptions } from "./remote-api.js";
-import { asker } from "./testing/fake-cluster.js";
+import { RemoteApi, type RemoteApiOptions } from "./remote-api.ts";
+import { asker } from "./testing/fake-cluster.ts";
 
 it("a member that asks for a browser says so, or its certificate would name the user", async () => {
   const sent: object[] = [];

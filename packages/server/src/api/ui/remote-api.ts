@@ -3,14 +3,14 @@ import type { Clock } from "@kvorum/base";
 import { ClientError } from "@kvorum/client";
 import type { Relay } from "@kvorum/client/relay";
 import type { Metadata } from "@kvorum/grpc";
-import type { HttpHandler } from "../../shared/http/handler.js";
-import { IDLE } from "../../state-machine/auth/tokens/tokens.js";
-import { JsonGateway } from "../gateway/json-gateway.js";
-import { HISTORY } from "../rpc/watch/watch-history.js";
-import type { Asker, MemberAccess } from "./cluster-access.js";
-import { uiLimits } from "./limits.js";
-import { POLLING } from "./polling.js";
-import { relayMethods } from "./relay-methods.js";
+import type { HttpHandler } from "../../shared/http/handler.ts";
+import { IDLE } from "../../state-machine/auth/tokens/tokens.ts";
+import { JsonGateway } from "../gateway/json-gateway.ts";
+import { HISTORY } from "../rpc/watch/watch-history.ts";
+import type { Asker, MemberAccess } from "./cluster-access.ts";
+import { uiLimits } from "./limits.ts";
+import { POLLING } from "./polling.ts";
+import { relayMethods } from "./relay-methods.ts";
 
 export interface RemoteApiOptions {
   readonly relay: Relay;

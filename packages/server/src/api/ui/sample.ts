@@ -1,5 +1,5 @@
 import type { Durations, Sample } from "@kvorum/ui/host-api";
-import type { Distribution, Figures } from "./figures.js";
+import type { Distribution, Figures } from "./figures.ts";
 
 /** What a member's metrics said at a time. */
 export interface Reading {

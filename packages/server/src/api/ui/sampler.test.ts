@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, it } from "vitest";
-import { uiLimits } from "./limits.js";
-import { Sampler } from "./sampler.js";
-import { asker, fakeCluster } from "./testing/fake-cluster.js";
+import { uiLimits } from "./limits.ts";
+import { Sampler } from "./sampler.ts";
+import { asker, fakeCluster } from "./testing/fake-cluster.ts";
 
 /** A member that works evenly: 50 puts and one commit of 1 to 2 ms between two readings. */
 function workingMember() {

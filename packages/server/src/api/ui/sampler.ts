@@ -1,10 +1,10 @@
 import { type Clock, messageOf, rethrowInvariant, type Timer } from "@kvorum/base";
 import type { MemberSamples, Sample, SamplesResponse } from "@kvorum/ui/host-api";
-import type { Asker, ClusterAccess } from "./cluster-access.js";
-import { readFigures } from "./figures.js";
-import { uiLimits } from "./limits.js";
-import { listMembers, type MemberList } from "./member-list.js";
-import { type Reading, sampleBetween } from "./sample.js";
+import type { Asker, ClusterAccess } from "./cluster-access.ts";
+import { readFigures } from "./figures.ts";
+import { uiLimits } from "./limits.ts";
+import { listMembers, type MemberList } from "./member-list.ts";
+import { type Reading, sampleBetween } from "./sample.ts";
 
 /** What is kept of one member. */
 interface Record {

@@ -1,6 +1,6 @@
-import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
-import { acceptsGzip } from "../../shared/http/respond.js";
-import type { ConsoleFile } from "./console-files.js";
+import type { HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
+import { acceptsGzip } from "../../shared/http/respond.ts";
+import type { ConsoleFile } from "./console-files.ts";
 
 /**
  * The console may run and show only its own files. No other site can see it through a frame, a

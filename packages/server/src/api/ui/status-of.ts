@@ -1,7 +1,7 @@
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import { messageOf, rethrowInvariant } from "@kvorum/base";
-import type { ApiAccess, Asker, MemberAccess } from "./cluster-access.js";
-import { readFigures } from "./figures.js";
+import type { ApiAccess, Asker, MemberAccess } from "./cluster-access.ts";
+import { readFigures } from "./figures.ts";
 
 /** What the asked member says of itself. @throws ApiError */
 export function statusOf(api: ApiAccess, asker: Asker): Promise<etcdserverpb.StatusResponse> {

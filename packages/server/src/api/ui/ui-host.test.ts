@@ -2,9 +2,9 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { ConsoleFiles } from "./console-files.js";
-import { fakeCluster } from "./testing/fake-cluster.js";
-import { UiHost } from "./ui-host.js";
+import { ConsoleFiles } from "./console-files.ts";
+import { fakeCluster } from "./testing/fake-cluster.ts";
+import { UiHost } from "./ui-host.ts";
 
 let server: Server;
 let host: UiHost;

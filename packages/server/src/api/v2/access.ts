@@ -1,6 +1,6 @@
 import type { etcdserverpb } from "@kvorum/api";
 import type { MemberId, Waiter } from "@kvorum/base";
-import type { Exchange } from "./exchange.js";
+import type { Exchange } from "./exchange.ts";
 
 /** What the v2 API needs of a member: what any client of the v3 API can ask for. */
 export interface V2Access {

@@ -1,16 +1,16 @@
 import { ApiError } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { validateTxn } from "../rpc/kv/txn-validation.js";
-import type { Changes } from "./changes.js";
-import type { V2Event } from "./event.js";
-import { decideChange } from "./key-change.js";
-import { readKey } from "./key-read.js";
-import type { KeyRequest } from "./key-request.js";
-import { v2Limits } from "./limits.js";
-import { CONNECTED, FarCluster } from "./testing/far-cluster.js";
-import { effectsOf, Tree } from "./tree.js";
-import { V2Error } from "./v2-error.js";
+import { validateTxn } from "../rpc/kv/txn-validation.ts";
+import type { Changes } from "./changes.ts";
+import type { V2Event } from "./event.ts";
+import { decideChange } from "./key-change.ts";
+import { readKey } from "./key-read.ts";
+import type { KeyRequest } from "./key-request.ts";
+import { v2Limits } from "./limits.ts";
+import { CONNECTED, FarCluster } from "./testing/far-cluster.ts";
+import { effectsOf, Tree } from "./tree.ts";
+import { V2Error } from "./v2-error.ts";
 
 function requestOf(path: string, fields: Partial<KeyRequest> = {}): KeyRequest {
   return { method: "PUT", path, value: "x", prevValue: "", prevIndex: 0n, ...fields } as KeyRequest;

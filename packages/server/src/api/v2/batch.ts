@@ -1,9 +1,9 @@
 import type { etcdserverpb } from "@kvorum/api";
-import type { V2Event } from "./event.js";
-import type { Basis } from "./key-change.js";
-import { v2Limits } from "./limits.js";
-import { operationsOf, txnOf } from "./records.js";
-import { effectsOf, heapBytesOf } from "./tree.js";
+import type { V2Event } from "./event.ts";
+import type { Basis } from "./key-change.ts";
+import { v2Limits } from "./limits.ts";
+import { operationsOf, txnOf } from "./records.ts";
+import { effectsOf, heapBytesOf } from "./tree.ts";
 
 /** What one transaction may hold. */
 export interface BatchLimits {

@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { startEmbedded } from "../../embed.js";
-import type { V2Event } from "./event.js";
-import { v2Limits } from "./limits.js";
-import { EVENTS, INDEX } from "./records.js";
+import { startEmbedded } from "../../embed.ts";
+import type { V2Event } from "./event.ts";
+import { v2Limits } from "./limits.ts";
+import { EVENTS, INDEX } from "./records.ts";
 
 const TEST_TIMEOUT_MS = 60_000;
 const base64 = (text: string) => Buffer.from(text).toString("base64");

@@ -1,16 +1,16 @@
 import { ApiError, apiError, apiErrorName } from "@kvorum/api";
 import { type Clock, Semaphore, type Timer, type Waiter } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { V2Access } from "./access.js";
-import { Batch, type BatchLimits } from "./batch.js";
-import type { V2Event } from "./event.js";
-import { Fairness } from "./fairness.js";
-import { type Basis, decideChange, decideExpiry, targetOf } from "./key-change.js";
-import type { KeyRequest } from "./key-request.js";
-import { v2Limits } from "./limits.js";
-import { INDEX, indexOf } from "./records.js";
-import type { Replica } from "./replica.js";
-import { V2Error } from "./v2-error.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { V2Access } from "./access.ts";
+import { Batch, type BatchLimits } from "./batch.ts";
+import type { V2Event } from "./event.ts";
+import { Fairness } from "./fairness.ts";
+import { type Basis, decideChange, decideExpiry, targetOf } from "./key-change.ts";
+import type { KeyRequest } from "./key-request.ts";
+import { v2Limits } from "./limits.ts";
+import { INDEX, indexOf } from "./records.ts";
+import type { Replica } from "./replica.ts";
+import { V2Error } from "./v2-error.ts";
 
 export interface ChangesOptions {
   readonly access: V2Access;

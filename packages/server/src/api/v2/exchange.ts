@@ -1,9 +1,9 @@
 import { GatheredBytes } from "@kvorum/base";
-import type { HttpRequest, HttpResponse } from "../../shared/http/handler.js";
-import { respondError } from "../../shared/http/respond.js";
-import type { V2Call } from "./access.js";
-import { v2Limits } from "./limits.js";
-import { V2Error } from "./v2-error.js";
+import type { HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
+import { respondError } from "../../shared/http/respond.ts";
+import type { V2Call } from "./access.ts";
+import { v2Limits } from "./limits.ts";
+import { V2Error } from "./v2-error.ts";
 
 /** A request under /v2/ and where its response goes. */
 export interface Exchange {

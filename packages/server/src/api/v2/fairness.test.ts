@@ -1,10 +1,10 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import type { Changes } from "./changes.js";
-import { Fairness } from "./fairness.js";
-import type { KeyRequest } from "./key-request.js";
-import { v2Limits } from "./limits.js";
-import { CONNECTED, FarCluster } from "./testing/far-cluster.js";
+import type { Changes } from "./changes.ts";
+import { Fairness } from "./fairness.ts";
+import type { KeyRequest } from "./key-request.ts";
+import { v2Limits } from "./limits.ts";
+import { CONNECTED, FarCluster } from "./testing/far-cluster.ts";
 
 const SET = {
   method: "PUT",

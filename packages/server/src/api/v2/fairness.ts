@@ -1,8 +1,8 @@
 import type { etcdserverpb } from "@kvorum/api";
 import { utf8 } from "@kvorum/base";
-import { v2Limits } from "./limits.js";
-import { deletionOf, putOf, rangeOf, WAITING } from "./records.js";
-import type { Replica } from "./replica.js";
+import { v2Limits } from "./limits.ts";
+import { deletionOf, putOf, rangeOf, WAITING } from "./records.ts";
+import type { Replica } from "./replica.ts";
 
 /**
  * When several members write continuously, the one nearest the leader would always win. So a member

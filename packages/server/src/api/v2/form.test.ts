@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { Form, unescapeBytes } from "./form.js";
-import { v2Limits } from "./limits.js";
+import { Form, unescapeBytes } from "./form.ts";
+import { v2Limits } from "./limits.ts";
 
 test("a plus is a space in a form, and itself in a path", () => {
   const escaped = "a+b%2B%c3%A9é%ff";

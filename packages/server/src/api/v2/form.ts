@@ -1,6 +1,6 @@
 import { goQuote } from "@kvorum/base";
-import { v2Limits } from "./limits.js";
-import { V2Error } from "./v2-error.js";
+import { v2Limits } from "./limits.ts";
+import { V2Error } from "./v2-error.ts";
 
 /** The fields of a query and of a body as a form, read by the rules of Go's ParseForm. */
 export class Form {

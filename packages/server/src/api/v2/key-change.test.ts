@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { type Basis, decideChange, decideExpiry } from "./key-change.js";
-import { readKey } from "./key-read.js";
-import type { KeyRequest } from "./key-request.js";
-import { effectsOf, Tree } from "./tree.js";
+import { type Basis, decideChange, decideExpiry } from "./key-change.ts";
+import { readKey } from "./key-read.ts";
+import type { KeyRequest } from "./key-request.ts";
+import { effectsOf, Tree } from "./tree.ts";
 
 const NOW_MS = Date.parse("2030-01-01T00:00:00Z");
 

@@ -1,7 +1,7 @@
-import { type Action, type V2Event, viewOf } from "./event.js";
-import type { KeyRequest } from "./key-request.js";
-import type { Found, Tree, V2Node } from "./tree.js";
-import { V2Error } from "./v2-error.js";
+import { type Action, type V2Event, viewOf } from "./event.ts";
+import type { KeyRequest } from "./key-request.ts";
+import type { Found, Tree, V2Node } from "./tree.ts";
+import { V2Error } from "./v2-error.ts";
 
 /** What a change is decided on. */
 export interface Basis {

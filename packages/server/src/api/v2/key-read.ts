@@ -1,6 +1,6 @@
-import { type NodeView, type V2Event, viewOf } from "./event.js";
-import { type Basis, refusalOf } from "./key-change.js";
-import type { V2Node } from "./tree.js";
+import { type NodeView, type V2Event, viewOf } from "./event.ts";
+import { type Basis, refusalOf } from "./key-change.ts";
+import type { V2Node } from "./tree.ts";
 
 export interface KeyRead {
   readonly path: string;

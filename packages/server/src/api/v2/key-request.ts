@@ -1,6 +1,6 @@
-import type { Form } from "./form.js";
-import { v2Limits } from "./limits.js";
-import { V2Error } from "./v2-error.js";
+import type { Form } from "./form.ts";
+import { v2Limits } from "./limits.ts";
+import { V2Error } from "./v2-error.ts";
 
 /** A request to /v2/keys. */
 export interface KeyRequest {

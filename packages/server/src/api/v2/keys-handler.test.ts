@@ -2,10 +2,10 @@ import { setImmediate } from "node:timers/promises";
 import { SimulatedClock } from "@kvorum/base";
 import type { Http2Exchange } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
-import { createHttp2Handler } from "../../shared/http/http2-handler.js";
-import type { Exchange } from "./exchange.js";
-import { KeysHandler, type KeysHandlerOptions } from "./keys-handler.js";
-import { Tree } from "./tree.js";
+import { createHttp2Handler } from "../../shared/http/http2-handler.ts";
+import type { Exchange } from "./exchange.ts";
+import { KeysHandler, type KeysHandlerOptions } from "./keys-handler.ts";
+import { Tree } from "./tree.ts";
 
 test.each([true, false])("a watch begins only if its client is still there: %s", async (stays) => {
   const path = "/v2/keys/a";

@@ -1,18 +1,18 @@
 import { ApiError } from "@kvorum/api";
 import { type Clock, lastingCopy, utf8 } from "@kvorum/base";
-import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
-import { writeApart } from "../../shared/http/write-apart.js";
-import type { V2Access } from "./access.js";
-import type { Changes } from "./changes.js";
-import type { V2Event } from "./event.js";
-import { admitMethods, type Exchange, readBody, respondJson } from "./exchange.js";
-import { Form } from "./form.js";
-import { readKey } from "./key-read.js";
-import { type KeyRequest, readKeyRequest } from "./key-request.js";
-import { v2Limits } from "./limits.js";
-import type { Replica } from "./replica.js";
-import type { StoreStats } from "./store-stats.js";
-import { V2Error } from "./v2-error.js";
+import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.ts";
+import { writeApart } from "../../shared/http/write-apart.ts";
+import type { V2Access } from "./access.ts";
+import type { Changes } from "./changes.ts";
+import type { V2Event } from "./event.ts";
+import { admitMethods, type Exchange, readBody, respondJson } from "./exchange.ts";
+import { Form } from "./form.ts";
+import { readKey } from "./key-read.ts";
+import { type KeyRequest, readKeyRequest } from "./key-request.ts";
+import { v2Limits } from "./limits.ts";
+import type { Replica } from "./replica.ts";
+import type { StoreStats } from "./store-stats.ts";
+import { V2Error } from "./v2-error.ts";
 
 export interface KeysHandlerOptions {
   readonly access: V2Access;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { V2Access } from "./access.js";
-import type { Exchange } from "./exchange.js";
-import { serveMembers } from "./members-handler.js";
+import type { V2Access } from "./access.ts";
+import type { Exchange } from "./exchange.ts";
+import { serveMembers } from "./members-handler.ts";
 
 test("a member that is behind removes one that was added meanwhile", async () => {
   const removed: bigint[] = [];

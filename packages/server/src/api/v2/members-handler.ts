@@ -1,9 +1,9 @@
 import { ApiError, apiErrorText, type etcdserverpb } from "@kvorum/api";
 import { hexId } from "@kvorum/base";
-import { respondError } from "../../shared/http/respond.js";
-import type { V2Access } from "./access.js";
-import { admitMethods, type Exchange, readBody, respondJson, respondMessage } from "./exchange.js";
-import { v2Limits } from "./limits.js";
+import { respondError } from "../../shared/http/respond.ts";
+import type { V2Access } from "./access.ts";
+import { admitMethods, type Exchange, readBody, respondJson, respondMessage } from "./exchange.ts";
+import { v2Limits } from "./limits.ts";
 
 export const MEMBERS_PATH = "/v2/members";
 

@@ -1,8 +1,8 @@
 import { etcdserverpb, type mvccpb } from "@kvorum/api";
 import { prefixEnd, utf8, utf8Text } from "@kvorum/base";
-import type { V2Event } from "./event.js";
-import { v2Limits } from "./limits.js";
-import { type Effects, Tree, type V2Node } from "./tree.js";
+import type { V2Event } from "./event.ts";
+import { v2Limits } from "./limits.ts";
+import { type Effects, Tree, type V2Node } from "./tree.ts";
 
 /**
  * How the v2 API's content is laid out in the v3 store:

@@ -1,10 +1,10 @@
 import { SimulatedClock, utf8, utf8Text } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { PutWatch, V2Access } from "./access.js";
-import { v2Limits } from "./limits.js";
-import { EVENTS, INDEX } from "./records.js";
-import { Replica } from "./replica.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import type { PutWatch, V2Access } from "./access.ts";
+import { v2Limits } from "./limits.ts";
+import { EVENTS, INDEX } from "./records.ts";
+import { Replica } from "./replica.ts";
 
 /** A replica that has begun to read the content when a change is made. */
 function lateReplica(clock: SimulatedClock): Replica {

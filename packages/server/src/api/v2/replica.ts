@@ -1,13 +1,13 @@
 import { ApiError, apiError } from "@kvorum/api";
 import { type Clock, prefixEnd, utf8 } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { V2Access } from "./access.js";
-import { charactersOf, type V2Event } from "./event.js";
-import type { Basis } from "./key-change.js";
-import { v2Limits } from "./limits.js";
-import { Content, EVENTS, eventKeyOf, eventOf, INDEX, indexOf, PREFIX } from "./records.js";
-import { effectsOf } from "./tree.js";
-import { Watchers } from "./watchers.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { V2Access } from "./access.ts";
+import { charactersOf, type V2Event } from "./event.ts";
+import type { Basis } from "./key-change.ts";
+import { v2Limits } from "./limits.ts";
+import { Content, EVENTS, eventKeyOf, eventOf, INDEX, indexOf, PREFIX } from "./records.ts";
+import { effectsOf } from "./tree.ts";
+import { Watchers } from "./watchers.ts";
 
 const OUT_OF_RANGE = 11;
 const UNAVAILABLE = 14;

@@ -1,7 +1,7 @@
 import { type Clock, goDuration, hexId, type MemberId } from "@kvorum/base";
-import { respondNotFound } from "../../shared/http/respond.js";
-import type { V2Access } from "./access.js";
-import { admitMethods, type Exchange, respondJson, respondMessage } from "./exchange.js";
+import { respondNotFound } from "../../shared/http/respond.ts";
+import type { V2Access } from "./access.ts";
+import { admitMethods, type Exchange, respondJson, respondMessage } from "./exchange.ts";
 
 export interface StatsHandlerOptions {
   readonly access: V2Access;

@@ -1,5 +1,5 @@
-import type { V2Event } from "./event.js";
-import type { KeyRequest } from "./key-request.js";
+import type { V2Event } from "./event.ts";
+import type { KeyRequest } from "./key-request.ts";
 
 type Kind =
   "gets" | "sets" | "delete" | "update" | "create" | "compareAndSwap" | "compareAndDelete";

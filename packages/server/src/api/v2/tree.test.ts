@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Tree, type V2Node } from "./tree.js";
+import { Tree, type V2Node } from "./tree.ts";
 
 test("keys expire by their last time to live, and each is looked at a few times only", () => {
   const tree = new Tree();

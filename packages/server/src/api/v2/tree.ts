@@ -1,6 +1,6 @@
 import { TimeHeap } from "@kvorum/base";
-import type { V2Event } from "./event.js";
-import { v2Limits } from "./limits.js";
+import type { V2Event } from "./event.ts";
+import { v2Limits } from "./limits.ts";
 
 /** A key or a directory. */
 export interface V2Node {

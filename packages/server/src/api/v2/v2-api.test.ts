@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../embed.js";
+import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
 /** The API on a member in this process. */
 

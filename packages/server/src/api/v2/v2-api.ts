@@ -1,18 +1,18 @@
 import { posix } from "node:path";
 import { apiErrorText } from "@kvorum/api";
 import { type Clock, rethrowInvariant } from "@kvorum/base";
-import type { HttpHandler } from "../../shared/http/handler.js";
-import { respondError, respondNotFound } from "../../shared/http/respond.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { V2Access } from "./access.js";
-import { Changes } from "./changes.js";
-import { admitMethods, type Exchange, respondMessage } from "./exchange.js";
-import { unescapeBytes } from "./form.js";
-import { KEYS_PATH, KeysHandler } from "./keys-handler.js";
-import { MEMBERS_PATH, serveMembers } from "./members-handler.js";
-import { Replica } from "./replica.js";
-import { STATS_PATH, StatsHandler } from "./stats-handler.js";
-import { StoreStats } from "./store-stats.js";
+import type { HttpHandler } from "../../shared/http/handler.ts";
+import { respondError, respondNotFound } from "../../shared/http/respond.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { V2Access } from "./access.ts";
+import { Changes } from "./changes.ts";
+import { admitMethods, type Exchange, respondMessage } from "./exchange.ts";
+import { unescapeBytes } from "./form.ts";
+import { KEYS_PATH, KeysHandler } from "./keys-handler.ts";
+import { MEMBERS_PATH, serveMembers } from "./members-handler.ts";
+import { Replica } from "./replica.ts";
+import { STATS_PATH, StatsHandler } from "./stats-handler.ts";
+import { StoreStats } from "./store-stats.ts";
 
 export interface V2Options {
   readonly access: V2Access;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import type { V2Event } from "./event.js";
-import { v2Limits } from "./limits.js";
-import { V2Error } from "./v2-error.js";
-import { Watchers } from "./watchers.js";
+import type { V2Event } from "./event.ts";
+import { v2Limits } from "./limits.ts";
+import { V2Error } from "./v2-error.ts";
+import { Watchers } from "./watchers.ts";
 
 function setOf(key: string, index: number): V2Event {
   return { action: "set", node: { key, value: "1", modifiedIndex: index, createdIndex: index } };

@@ -1,6 +1,6 @@
-import { charactersOf, type V2Event } from "./event.js";
-import { v2Limits } from "./limits.js";
-import { V2Error } from "./v2-error.js";
+import { charactersOf, type V2Event } from "./event.ts";
+import { v2Limits } from "./limits.ts";
+import { V2Error } from "./v2-error.ts";
 
 export interface WatchRequest {
   readonly path: string;

@@ -1,18 +1,18 @@
 // The first start with --join (ARCHITECTURE.md): finds the cluster and joins it, or founds one.
 import type { joinpb } from "@kvorum/api";
 import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.js";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.ts";
 import {
   createJoiningRaftLog,
   createRaftLog,
   type OpenedRaftLog,
-} from "../../replication/consensus/log/open-raft-log.js";
-import { joinTiming, WaitLog } from "../../replication/membership/join/waiting.js";
-import { memberId } from "../../shared/cluster/ids.js";
-import type { MemberOptions } from "../member-options.js";
-import { Joiner } from "./joiner.js";
-import { type Founding, mayFound, type Sighting } from "./may-found.js";
+} from "../../replication/consensus/log/open-raft-log.ts";
+import { joinTiming, WaitLog } from "../../replication/membership/join/waiting.ts";
+import { memberId } from "../../shared/cluster/ids.ts";
+import type { MemberOptions } from "../member-options.ts";
+import { Joiner } from "./joiner.ts";
+import { type Founding, mayFound, type Sighting } from "./may-found.ts";
 
 type Options = MemberOptions & { readonly joinUrls: readonly string[] };
 type Step = Founding | { readonly kind: "join"; readonly admission: joinpb.Admission };

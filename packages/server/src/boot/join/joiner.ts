@@ -1,8 +1,8 @@
 import type { joinpb } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
-import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.js";
-import { peerLimits } from "../../replication/peer/limits.js";
-import type { MemberOptions } from "../member-options.js";
+import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
+import { peerLimits } from "../../replication/peer/limits.ts";
+import type { MemberOptions } from "../member-options.ts";
 
 type Options = Pick<MemberOptions, "clock" | "name" | "advertisePeerUrls" | "learnersMax"> & {
   readonly joinUrls: readonly string[];

@@ -1,8 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { createMetrics } from "../../shared/observe/metrics.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { MemberOptions } from "../member-options.js";
+import { createMetrics } from "../../shared/observe/metrics.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import type { MemberOptions } from "../member-options.ts";
 
 /** Those of a sole member, as far as opening it reads them. */
 export function bootOptions(

@@ -2,9 +2,9 @@ import type { historypb } from "@kvorum/api";
 import type { Clock, LogIndex, MainRevision } from "@kvorum/base";
 import { RecordSum } from "@kvorum/mvcc";
 import type { Entry } from "@kvorum/raft";
-import type { Position } from "../position.js";
-import { type Epoch, type History, HistoryBuilder, type Origin } from "./history.js";
-import { type EpochStore, keepEpoch } from "./older-epochs.js";
+import type { Position } from "../position.ts";
+import { type Epoch, type History, HistoryBuilder, type Origin } from "./history.ts";
+import { type EpochStore, keepEpoch } from "./older-epochs.ts";
 
 /** With this many samples, two members can compare sums while up to about 2^22 entries apart. */
 const SAMPLES = 24;

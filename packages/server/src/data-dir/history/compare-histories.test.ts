@@ -1,9 +1,9 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { compareHistories } from "./compare-histories.js";
-import { decodeHistory, encodeHistory, type History, HistoryBuilder } from "./history.js";
-import { entryOf, logOf } from "./test-support.js";
+import { compareHistories } from "./compare-histories.ts";
+import { decodeHistory, encodeHistory, type History, HistoryBuilder } from "./history.ts";
+import { entryOf, logOf } from "./test-support.ts";
 
 function historyOf(log: readonly Entry[], committed = log.length): History {
   const builder = new HistoryBuilder();

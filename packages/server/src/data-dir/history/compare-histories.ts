@@ -1,6 +1,6 @@
 import type { LogIndex } from "@kvorum/base";
-import { FOUNDING_TERM } from "../wal/records.js";
-import type { Epoch, History, Origin } from "./history.js";
+import { FOUNDING_TERM } from "../wal/records.ts";
+import type { Epoch, History, Origin } from "./history.ts";
 
 /**
  * - "same": the committed entries of one side are a prefix of the other's entries.

@@ -6,8 +6,8 @@
 // tells it from a record that a restore has brought along from another history.
 import { utf8 } from "@kvorum/base";
 import type { BufferedStore } from "@kvorum/mvcc";
-import type { Get } from "../position.js";
-import { decodeHistory, EPOCHS_MAX, type Epoch, encodeHistory, type History } from "./history.js";
+import type { Get } from "../position.ts";
+import { decodeHistory, EPOCHS_MAX, type Epoch, encodeHistory, type History } from "./history.ts";
 
 const KEY = utf8("olderEpochs");
 

@@ -5,16 +5,16 @@
 import { join } from "node:path";
 import { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/backends";
 import { hexId, type LogIndex } from "@kvorum/base";
-import { type DataDirPaths, isWalApart, memberPath } from "../data-dir-paths.js";
-import { compareHistories } from "../history/compare-histories.js";
-import type { History } from "../history/history.js";
-import type { Position } from "../position.js";
-import { missingDatabase, receivedDatabasePath } from "../received-marks.js";
-import { StorageError } from "../storage-error.js";
-import { HISTORY_MARK_NAME } from "../wal/history-mark.js";
-import { endsTooEarly } from "../wal/open-log.js";
-import { FOUNDING_TERM } from "../wal/records.js";
-import { newestSnapshotIndex, type WalSummary } from "./wal-summary.js";
+import { type DataDirPaths, isWalApart, memberPath } from "../data-dir-paths.ts";
+import { compareHistories } from "../history/compare-histories.ts";
+import type { History } from "../history/history.ts";
+import type { Position } from "../position.ts";
+import { missingDatabase, receivedDatabasePath } from "../received-marks.ts";
+import { StorageError } from "../storage-error.ts";
+import { HISTORY_MARK_NAME } from "../wal/history-mark.ts";
+import { endsTooEarly } from "../wal/open-log.ts";
+import { FOUNDING_TERM } from "../wal/records.ts";
+import { newestSnapshotIndex, type WalSummary } from "./wal-summary.ts";
 
 /** What the judge needs to know about a store. */
 export interface StoreSummary {

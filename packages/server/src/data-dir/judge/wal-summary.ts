@@ -3,22 +3,22 @@
 
 import type { FileSystem, LogIndex, MemberId, Term } from "@kvorum/base";
 import { decodeConfChange, type Entry, EntryType, type HardState } from "@kvorum/raft";
-import { type DataDirPaths, dataDirPaths } from "../data-dir-paths.js";
-import { decodeHistory, type History, historyFrom } from "../history/history.js";
-import type { Position } from "../position.js";
-import { hasReceived } from "../received-marks.js";
-import { StorageError } from "../storage-error.js";
-import { hasHistoryMark } from "../wal/history-mark.js";
-import type { LoadingBound } from "../wal/loaded-entries.js";
-import { endOf, type WalEnd } from "../wal/open-log.js";
+import { type DataDirPaths, dataDirPaths } from "../data-dir-paths.ts";
+import { decodeHistory, type History, historyFrom } from "../history/history.ts";
+import type { Position } from "../position.ts";
+import { hasReceived } from "../received-marks.ts";
+import { StorageError } from "../storage-error.ts";
+import { hasHistoryMark } from "../wal/history-mark.ts";
+import type { LoadingBound } from "../wal/loaded-entries.ts";
+import { endOf, type WalEnd } from "../wal/open-log.ts";
 import {
   type CollectedWal,
   collectWal,
   hasWal,
   readOutline,
   type WalOutline,
-} from "../wal/read-wal.js";
-import { EMPTY_HARD_STATE, type WalMetadata, type WalSnapshot } from "../wal/records.js";
+} from "../wal/read-wal.ts";
+import { EMPTY_HARD_STATE, type WalMetadata, type WalSnapshot } from "../wal/records.ts";
 
 /** What a WAL holds from one of its snapshot records on. A damaged WAL is read up to the damage. */
 export interface WalSummary {

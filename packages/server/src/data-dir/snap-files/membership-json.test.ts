@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeMembership } from "./membership-json.js";
+import { decodeMembership } from "./membership-json.ts";
 
 function snapshotWith(keys: object): Buffer {
   const Children = { 1: { Path: "/1", Children: { net: { Path: "/1/net", Children: keys } } } };

@@ -1,6 +1,6 @@
 import type { MemberId } from "@kvorum/base";
 import { hexId } from "@kvorum/base";
-import { StorageError } from "../storage-error.js";
+import { StorageError } from "../storage-error.ts";
 
 export interface SnapMember {
   readonly id: MemberId;

@@ -1,9 +1,9 @@
 import { WireError, WireReader } from "@kvorum/api";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Snapshot, SnapshotMetadata } from "@kvorum/raft";
-import { decodeConfState, encodeConfState } from "../conf-state.js";
-import { MessageWriter } from "../message-writer.js";
-import { StorageError } from "../storage-error.js";
+import { decodeConfState, encodeConfState } from "../conf-state.ts";
+import { MessageWriter } from "../message-writer.ts";
+import { StorageError } from "../storage-error.ts";
 
 const NO_BYTES = Buffer.alloc(0);
 

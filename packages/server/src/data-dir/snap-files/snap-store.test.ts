@@ -1,8 +1,8 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { decodeMembership, encodeMembership } from "./membership-json.js";
-import { decodeSnapFile, encodeSnapFile } from "./snap-file.js";
-import { readSnap, SnapStore } from "./snap-store.js";
+import { decodeMembership, encodeMembership } from "./membership-json.ts";
+import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
+import { readSnap, SnapStore } from "./snap-store.ts";
 
 const DIRECTORY = "/data/member/snap";
 const MEMBER = {

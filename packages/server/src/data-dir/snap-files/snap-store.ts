@@ -9,11 +9,11 @@ import {
   type Term,
 } from "@kvorum/base";
 import type { ConfState, Snapshot } from "@kvorum/raft";
-import { purgeOldest } from "../purge.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import type { WalSnapshot } from "../wal/records.js";
-import { encodeMembership, type SnapMember } from "./membership-json.js";
-import { decodeSnapFile, encodeSnapFile } from "./snap-file.js";
+import { purgeOldest } from "../purge.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import type { WalSnapshot } from "../wal/records.ts";
+import { encodeMembership, type SnapMember } from "./membership-json.ts";
+import { decodeSnapFile, encodeSnapFile } from "./snap-file.ts";
 
 /** What a snapshot says beside the engine's data. */
 export interface SnapState {

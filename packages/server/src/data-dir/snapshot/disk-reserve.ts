@@ -1,7 +1,7 @@
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { FileSystem } from "@kvorum/base";
-import { StorageError } from "../storage-error.js";
-import { ARRIVAL_RESERVE, ARRIVAL_STEP_BYTES } from "./limits.js";
+import { StorageError } from "../storage-error.ts";
+import { ARRIVAL_RESERVE, ARRIVAL_STEP_BYTES } from "./limits.ts";
 
 /**
  * Aborts an arriving snapshot before it fills the disk, which would fail the member's WAL and other

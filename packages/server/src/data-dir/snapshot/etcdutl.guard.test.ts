@@ -7,10 +7,10 @@ import { readBoltFile } from "@kvorum/backends/boltfile";
 import { createPrng } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { readWal } from "../wal/read-wal.js";
-import { restoreSnapshot } from "./restore-snapshot.js";
-import { saveSnapshot } from "./save-snapshot.js";
-import { collect, dump, lastingEngine, openFilled, someOps } from "./test-support.js";
+import { readWal } from "../wal/read-wal.ts";
+import { restoreSnapshot } from "./restore-snapshot.ts";
+import { saveSnapshot } from "./save-snapshot.ts";
+import { collect, dump, lastingEngine, openFilled, someOps } from "./test-support.ts";
 
 const etcdutl = findEtcdutl();
 if (etcdutl === undefined) {

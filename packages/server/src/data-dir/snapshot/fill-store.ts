@@ -2,8 +2,8 @@ import type { Backend, FastEngine, FillingStore, OpenOptions } from "@kvorum/bac
 import { type ByteSource, type RecordBlock, readBlocks } from "@kvorum/backends/recordstream";
 import type { FileSystem } from "@kvorum/base";
 import { ArrivingIndex } from "@kvorum/mvcc";
-import { checkpointPath } from "../data-dir-paths.js";
-import { Importer } from "./importer.js";
+import { checkpointPath } from "../data-dir-paths.ts";
+import { Importer } from "./importer.ts";
 
 /** Adds the content of a new store. */
 export type Fill = (importer: Pick<Importer, "add">) => Promise<void>;

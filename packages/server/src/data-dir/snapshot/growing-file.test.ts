@@ -1,7 +1,7 @@
 import type { File } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { GrowingFile } from "./growing-file.js";
-import { ARRIVAL_GROWTH_BYTES } from "./limits.js";
+import { GrowingFile } from "./growing-file.ts";
+import { ARRIVAL_GROWTH_BYTES } from "./limits.ts";
 
 const piece = new Uint8Array(ARRIVAL_GROWTH_BYTES / 4);
 

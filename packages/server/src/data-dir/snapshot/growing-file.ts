@@ -1,5 +1,5 @@
 import type { File } from "@kvorum/base";
-import { ARRIVAL_GROWTH_BYTES } from "./limits.js";
+import { ARRIVAL_GROWTH_BYTES } from "./limits.ts";
 
 /**
  * Writes an incoming file sequentially, and extends a large one ahead of the writes. On a write

@@ -1,7 +1,7 @@
 import type { FastView } from "@kvorum/backends";
 import type { File, FileSystem } from "@kvorum/base";
 import { INDEX_ENDING, TOMBSTONES_ENDING } from "@kvorum/mvcc";
-import { checkpointPath } from "../data-dir-paths.js";
+import { checkpointPath } from "../data-dir-paths.ts";
 
 export interface HoldStoreOptions {
   readonly fs: FileSystem;

@@ -2,10 +2,10 @@ import { BUCKETS, type Bucket, batchBytes, type FastBatch, packedOf } from "@kvo
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
 import { revisionKeyMain } from "@kvorum/mvcc";
-import { StorageError } from "../storage-error.js";
-import type { Importer } from "./importer.js";
-import { IMPORT_REVISION_MAX } from "./limits.js";
-import type { SnapshotProgress } from "./save-snapshot.js";
+import { StorageError } from "../storage-error.ts";
+import type { Importer } from "./importer.ts";
+import { IMPORT_REVISION_MAX } from "./limits.ts";
+import type { SnapshotProgress } from "./save-snapshot.ts";
 
 export interface ImportBoltOptions {
   /** A db file of etcd, or a snapshot; open for reading and left open. */

@@ -1,7 +1,7 @@
 import { type CommitInParts, type Op, packedOf } from "@kvorum/backends";
 import { expect, test } from "vitest";
-import { Importer } from "./importer.js";
-import { IMPORT_COMMIT_BYTES } from "./limits.js";
+import { Importer } from "./importer.ts";
+import { IMPORT_COMMIT_BYTES } from "./limits.ts";
 
 /** Imports five batches, of which two make a commit. Recycling a batch overwrites it. */
 async function importBatches({ copies }: { readonly copies: boolean }) {

@@ -9,7 +9,7 @@ import {
 } from "@kvorum/backends";
 import { CONSISTENT_INDEX_BYTES, isConsistentIndex, StoreDigest } from "@kvorum/backends/digest";
 import { bytesToLatin1 } from "@kvorum/base";
-import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.js";
+import { IMPORT_COMMIT_BYTES, IMPORT_COMMIT_OPS } from "./limits.ts";
 
 /** Bytes that an operation takes in a commit beside its key and value; see `commitInParts`. */
 const OP_OVERHEAD_BYTES = 16;

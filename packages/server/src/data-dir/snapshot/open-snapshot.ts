@@ -1,6 +1,6 @@
 import type { File, FileSystem } from "@kvorum/base";
-import { refuseAsSnapshot } from "../foreign-data.js";
-import { fromSystemError } from "../storage-error.js";
+import { refuseAsSnapshot } from "../foreign-data.ts";
+import { fromSystemError } from "../storage-error.ts";
 
 /**
  * Opens a snapshot file that a user has named, for reading. The caller closes it.

@@ -5,8 +5,8 @@ import {
   SNAPSHOT_BYTES_PER_MS_MIN,
   SNAPSHOT_PAUSE_BYTES,
   SNAPSHOT_PAUSE_MS,
-} from "./limits.js";
-import { paceSnapshot } from "./pace-snapshot.js";
+} from "./limits.ts";
+import { paceSnapshot } from "./pace-snapshot.ts";
 
 /** Returns the pauses in a snapshot of 100 chunks, each of which takes 3 ms of CPU time. */
 async function restsOf(requestsMax: number, coresMax?: number): Promise<number[]> {

@@ -5,7 +5,7 @@ import {
   SNAPSHOT_PAUSE_MS,
   SNAPSHOT_PAUSE_MS_MAX,
   SNAPSHOT_WORK_MS,
-} from "./limits.js";
+} from "./limits.ts";
 
 export interface SnapshotPacerOptions {
   readonly clock: Clock;

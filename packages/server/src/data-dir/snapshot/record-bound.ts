@@ -1,6 +1,6 @@
 import type { BoundedBucket } from "@kvorum/backends/boltfile";
 import { type BufferedBackend, TOMBSTONE_KEY_BYTES } from "@kvorum/mvcc";
-import type { Logger } from "../../shared/observe/logger.js";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 /**
  * An upper bound on the size of a view's bucket "key", from the store's count of its records. It

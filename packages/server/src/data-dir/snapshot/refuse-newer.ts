@@ -1,7 +1,7 @@
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { type File, utf8Text } from "@kvorum/base";
-import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.js";
-import { StorageError } from "../storage-error.js";
+import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.ts";
+import { StorageError } from "../storage-error.ts";
 
 /** The record that holds a version, by bucket. */
 const VERSION_KEYS = { meta: "storageVersion", cluster: "clusterVersion" } as const;

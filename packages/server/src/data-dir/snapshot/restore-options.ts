@@ -2,17 +2,17 @@ import { normalize } from "node:path";
 import type { DirectoryLock, Engine } from "@kvorum/backends";
 import type { ClusterId, FileSystem, MemberId } from "@kvorum/base";
 import { goQuote } from "@kvorum/base";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { clusterId, memberId } from "../../shared/cluster/ids.js";
-import { parseInitialCluster, verifyBootstrap } from "../../shared/config/initial-cluster.js";
-import { parseListenUrls } from "../../shared/config/listen-url.js";
-import { findUrlMismatch } from "../../shared/discovery/url-mismatch.js";
-import { dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.js";
-import { StorageError } from "../storage-error.js";
-import { unfinishedRestore } from "../unfinished-restore.js";
-import { LOST_AND_FOUND } from "../unnamed-stores.js";
-import { isNoLogData } from "../wal/open-log.js";
-import type { SnapshotProgress } from "./save-snapshot.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { clusterId, memberId } from "../../shared/cluster/ids.ts";
+import { parseInitialCluster, verifyBootstrap } from "../../shared/config/initial-cluster.ts";
+import { parseListenUrls } from "../../shared/config/listen-url.ts";
+import { findUrlMismatch } from "../../shared/discovery/url-mismatch.ts";
+import { dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.ts";
+import { StorageError } from "../storage-error.ts";
+import { unfinishedRestore } from "../unfinished-restore.ts";
+import { LOST_AND_FOUND } from "../unnamed-stores.ts";
+import { isNoLogData } from "../wal/open-log.ts";
+import type { SnapshotProgress } from "./save-snapshot.ts";
 
 /** It is hashed into the id of a cluster that jumps. Kvorum 0.5.0 took 1,000,000,000 for its bump. */
 const JUMP_CLUSTER_SALT = 1_000_000_001n;

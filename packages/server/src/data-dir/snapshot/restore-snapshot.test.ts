@@ -4,14 +4,14 @@ import { createPrng, hexId, MemoryFileSystem } from "@kvorum/base";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { decodeConfChange } from "@kvorum/raft";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { openDataDir } from "../data-dir.js";
-import { decodeMembership } from "../snap-files/membership-json.js";
-import { readSnap } from "../snap-files/snap-store.js";
-import { readValidSnapshots, readWal } from "../wal/read-wal.js";
-import type { RestoreOptions } from "./restore-options.js";
-import { restoreSnapshot } from "./restore-snapshot.js";
-import { saveSnapshot } from "./save-snapshot.js";
-import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-support.js";
+import { openDataDir } from "../data-dir.ts";
+import { decodeMembership } from "../snap-files/membership-json.ts";
+import { readSnap } from "../snap-files/snap-store.ts";
+import { readValidSnapshots, readWal } from "../wal/read-wal.ts";
+import type { RestoreOptions } from "./restore-options.ts";
+import { restoreSnapshot } from "./restore-snapshot.ts";
+import { saveSnapshot } from "./save-snapshot.ts";
+import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-support.ts";
 
 const FILE = "/saved.snap";
 const ops = [

@@ -15,29 +15,29 @@ import {
 } from "@kvorum/base";
 import { decodeMetaRevision, encodeRevisionKey, SCHEDULED_COMPACT_KEY } from "@kvorum/mvcc";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
-import { memberToJson } from "../../shared/cluster/cluster-member.js";
-import { type DataDir, openDataDir } from "../data-dir.js";
-import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.js";
-import { storedEngineOf } from "../engine-file.js";
-import { writePosition } from "../position.js";
-import { writeJumpMark } from "../revision-jump.js";
-import { SnapStore } from "../snap-files/snap-store.js";
-import { StorageError } from "../storage-error.js";
-import { hasWal } from "../wal/read-wal.js";
-import { FOUNDING_TERM } from "../wal/records.js";
-import { segmentName } from "../wal/segment-name.js";
-import { Wal } from "../wal/wal.js";
-import { asStorageError } from "./as-storage-error.js";
-import { fillStore, withCheckpoint } from "./fill-store.js";
-import { type ImportReport, importBolt, requireCountable } from "./import-bolt.js";
-import { openSnapshot } from "./open-snapshot.js";
-import { refuseNewer } from "./refuse-newer.js";
+import { memberToJson } from "../../shared/cluster/cluster-member.ts";
+import { type DataDir, openDataDir } from "../data-dir.ts";
+import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.ts";
+import { storedEngineOf } from "../engine-file.ts";
+import { writePosition } from "../position.ts";
+import { writeJumpMark } from "../revision-jump.ts";
+import { SnapStore } from "../snap-files/snap-store.ts";
+import { StorageError } from "../storage-error.ts";
+import { hasWal } from "../wal/read-wal.ts";
+import { FOUNDING_TERM } from "../wal/records.ts";
+import { segmentName } from "../wal/segment-name.ts";
+import { Wal } from "../wal/wal.ts";
+import { asStorageError } from "./as-storage-error.ts";
+import { fillStore, withCheckpoint } from "./fill-store.ts";
+import { type ImportReport, importBolt, requireCountable } from "./import-bolt.ts";
+import { openSnapshot } from "./open-snapshot.ts";
+import { refuseNewer } from "./refuse-newer.ts";
 import {
   checkRestoreOptions,
   type NewCluster,
   type RestoreOptions,
   requireEmptyDirectories,
-} from "./restore-options.js";
+} from "./restore-options.ts";
 
 export interface RestoreReport extends ImportReport {
   /** The cluster that the data dir belongs to now. */

@@ -6,9 +6,9 @@ import {
   SNAPSHOT_PATIENCE_MS,
   SNAPSHOT_STALL_MS,
   SPOOL_FREE_BYTES_MIN,
-} from "./limits.js";
-import { runAhead } from "./run-ahead.js";
-import { collect, tree } from "./test-support.js";
+} from "./limits.ts";
+import { runAhead } from "./run-ahead.ts";
+import { collect, tree } from "./test-support.ts";
 
 const CHUNK_BYTES = 1024 * 1024;
 const PATH = "/spool/tmp1";

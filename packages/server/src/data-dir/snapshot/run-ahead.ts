@@ -2,10 +2,10 @@ import { dirname } from "node:path";
 import { BackendError } from "@kvorum/backends";
 import { type BoltStream, readFully } from "@kvorum/backends/boltfile";
 import type { Clock, File } from "@kvorum/base";
-import { removeLargeFile } from "../remove-large-file.js";
-import { StorageError } from "../storage-error.js";
-import { asStorageError } from "./as-storage-error.js";
-import { endWith } from "./end-with.js";
+import { removeLargeFile } from "../remove-large-file.ts";
+import { StorageError } from "../storage-error.ts";
+import { asStorageError } from "./as-storage-error.ts";
+import { endWith } from "./end-with.ts";
 import {
   SNAPSHOT_AHEAD_BYTES,
   SNAPSHOT_BYTES_PER_MS_MIN,
@@ -13,8 +13,8 @@ import {
   SNAPSHOT_STALL_MS,
   SPOOL_FREE_BYTES_MIN,
   SPOOL_STEP_BYTES,
-} from "./limits.js";
-import { createAnew, type SpoolLocation } from "./spool-location.js";
+} from "./limits.ts";
+import { createAnew, type SpoolLocation } from "./spool-location.ts";
 
 /** A chunk that waits for the receiver: itself, or where it stands in the spool. */
 type Waiting = Buffer | { readonly position: number; readonly bytes: number };

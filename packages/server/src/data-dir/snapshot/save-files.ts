@@ -2,9 +2,9 @@ import { join } from "node:path";
 import { type FilePiece, readPieces } from "@kvorum/backends/filestream";
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import type { FileSystem } from "@kvorum/base";
-import { checkpointPath } from "../data-dir-paths.js";
-import { asStorageError } from "./as-storage-error.js";
-import { GrowingFile } from "./growing-file.js";
+import { checkpointPath } from "../data-dir-paths.ts";
+import { asStorageError } from "./as-storage-error.ts";
+import { GrowingFile } from "./growing-file.ts";
 
 export interface SaveFilesLocation {
   readonly fs: FileSystem;

@@ -2,10 +2,10 @@ import type { Backend } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { type ImportBoltOptions, importBolt } from "./import-bolt.js";
-import { Importer } from "./importer.js";
-import { saveSnapshot } from "./save-snapshot.js";
-import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-support.js";
+import { type ImportBoltOptions, importBolt } from "./import-bolt.ts";
+import { Importer } from "./importer.ts";
+import { saveSnapshot } from "./save-snapshot.ts";
+import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-support.ts";
 
 const PATH = "/snapshots/saved.snap";
 let fs: MemoryFileSystem;

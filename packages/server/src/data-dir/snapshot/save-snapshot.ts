@@ -10,12 +10,12 @@ import {
   writeBoltFileTo,
 } from "@kvorum/backends/boltfile";
 import type { Clock, File } from "@kvorum/base";
-import { removeLargeFile } from "../remove-large-file.js";
-import { asStorageError } from "./as-storage-error.js";
-import { endWith } from "./end-with.js";
-import { SPOOL_FREE_BYTES_MIN } from "./limits.js";
-import { runAhead } from "./run-ahead.js";
-import { createAnew, type SpoolLocation } from "./spool-location.js";
+import { removeLargeFile } from "../remove-large-file.ts";
+import { asStorageError } from "./as-storage-error.ts";
+import { endWith } from "./end-with.ts";
+import { SPOOL_FREE_BYTES_MIN } from "./limits.ts";
+import { runAhead } from "./run-ahead.ts";
+import { createAnew, type SpoolLocation } from "./spool-location.ts";
 
 /** What is known in advance of a view's largest bucket. */
 export interface Bounded {

@@ -3,10 +3,10 @@ import { type BoltStream, ChunkMemory, readFully } from "@kvorum/backends/boltfi
 import { endMark, type SentFile, waitMark, writePieces } from "@kvorum/backends/filestream";
 import { type ByteSource, type Coding, recordStream } from "@kvorum/backends/recordstream";
 import type { Clock } from "@kvorum/base";
-import type { HeldStore } from "./hold-store.js";
-import { MEMBER_PATIENCE_MS } from "./limits.js";
-import { runAhead } from "./run-ahead.js";
-import type { SpoolLocation } from "./spool-location.js";
+import type { HeldStore } from "./hold-store.ts";
+import { MEMBER_PATIENCE_MS } from "./limits.ts";
+import { runAhead } from "./run-ahead.ts";
+import type { SpoolLocation } from "./spool-location.ts";
 
 /** What `sendStore` has sent, at the other end. */
 export interface ArrivingStore {

@@ -1,5 +1,5 @@
 import type { File, FileSystem } from "@kvorum/base";
-import { READ_CHUNK_BYTES } from "../limits.js";
+import { READ_CHUNK_BYTES } from "../limits.ts";
 
 const ZEROS = Buffer.alloc(READ_CHUNK_BYTES);
 

@@ -1,9 +1,9 @@
 import { type CrashMode, createPrng, type MemoryFileSystem, type Prng } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
-import { BORROWED_BYTES_MIN } from "../limits.js";
-import { StorageError } from "../storage-error.js";
-import { hasWal } from "./read-wal.js";
+import { BORROWED_BYTES_MIN } from "../limits.ts";
+import { StorageError } from "../storage-error.ts";
+import { hasWal } from "./read-wal.ts";
 import {
   createWal,
   METADATA,
@@ -12,8 +12,8 @@ import {
   openWal,
   texts,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 const SYNC = { sync: true };
 /** More often with the power than without. */

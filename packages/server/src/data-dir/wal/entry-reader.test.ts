@@ -1,6 +1,6 @@
 import type { Entry } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { EntryReader } from "./entry-reader.js";
+import { EntryReader } from "./entry-reader.ts";
 import {
   createWal,
   hardState,
@@ -9,7 +9,7 @@ import {
   SYNC,
   texts,
   WAL_DIRECTORY,
-} from "./test-support.js";
+} from "./test-support.ts";
 
 const SEGMENT_BYTES = 8 * 1024;
 const PIECE_BYTES = 1_500;

@@ -3,13 +3,13 @@ import { WireError, WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry } from "@kvorum/raft";
-import { decodeEntry } from "../decode-entry.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import { FrameReader } from "./frame-reader.js";
-import { listSegments } from "./read-wal.js";
-import { decodeRecord, RecordType } from "./records.js";
-import { corruptLog } from "./scan.js";
-import type { SegmentName } from "./segment-name.js";
+import { decodeEntry } from "../decode-entry.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { FrameReader } from "./frame-reader.ts";
+import { listSegments } from "./read-wal.ts";
+import { decodeRecord, RecordType } from "./records.ts";
+import { corruptLog } from "./scan.ts";
+import type { SegmentName } from "./segment-name.ts";
 
 /** The entries to read. They must be committed and durable, in segments that are not purged. */
 export interface WantedEntries {

@@ -5,15 +5,15 @@ import { WireReader } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { findEtcd } from "../../testing/find-etcd.js";
-import { decodeEntry } from "../decode-entry.js";
-import { decodeMembership } from "../snap-files/membership-json.js";
-import { SnapStore } from "../snap-files/snap-store.js";
-import { readValidSnapshots, readWal } from "./read-wal.js";
-import { RecordEncoder } from "./record-encoder.js";
-import { decodeHardState, decodeRecord, RecordType } from "./records.js";
-import { RealEtcd } from "./test-etcd.js";
-import { Wal } from "./wal.js";
+import { findEtcd } from "../../testing/find-etcd.ts";
+import { decodeEntry } from "../decode-entry.ts";
+import { decodeMembership } from "../snap-files/membership-json.ts";
+import { SnapStore } from "../snap-files/snap-store.ts";
+import { readValidSnapshots, readWal } from "./read-wal.ts";
+import { RecordEncoder } from "./record-encoder.ts";
+import { decodeHardState, decodeRecord, RecordType } from "./records.ts";
+import { RealEtcd } from "./test-etcd.ts";
+import { Wal } from "./wal.ts";
 
 const command = findEtcd()?.path;
 if (command === undefined) {

@@ -2,9 +2,9 @@ import { createHash } from "node:crypto";
 import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { compareFingerprints, type SharedHistory } from "./fingerprints.js";
-import { Wal } from "./wal.js";
+import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
+import { compareFingerprints, type SharedHistory } from "./fingerprints.ts";
+import { Wal } from "./wal.ts";
 
 function entry(term: number, text: string): Entry {
   return { index: 1, term, type: EntryType.Normal, data: utf8(text) };

@@ -5,10 +5,10 @@ import { createHash } from "node:crypto";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { EntryType } from "@kvorum/raft";
-import { decodeEntry } from "../decode-entry.js";
-import { listSegments } from "./read-wal.js";
-import { decodeHardState, RecordType } from "./records.js";
-import { scanSegments } from "./scan.js";
+import { decodeEntry } from "../decode-entry.ts";
+import { listSegments } from "./read-wal.ts";
+import { decodeHardState, RecordType } from "./records.ts";
+import { scanSegments } from "./scan.ts";
 
 export interface Fingerprint {
   readonly index: LogIndex;

@@ -1,6 +1,6 @@
 import type { FileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { FrameReader } from "./frame-reader.js";
+import { FrameReader } from "./frame-reader.ts";
 
 // Node ends a process that leaves an open file to the garbage collector.
 test("a segment whose size can't be read is closed again", async () => {

@@ -1,5 +1,5 @@
 import type { File, FileSystem } from "@kvorum/base";
-import { READ_CHUNK_BYTES } from "../limits.js";
+import { READ_CHUNK_BYTES } from "../limits.ts";
 
 /**
  * What is at the reader's position:

@@ -3,13 +3,13 @@ import { createPrng } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
-import { MessageWriter } from "../message-writer.js";
-import { StorageError } from "../storage-error.js";
-import { EntryReader } from "./entry-reader.js";
-import { listSegments, readValidSnapshots, readWal } from "./read-wal.js";
-import { RecordType } from "./records.js";
-import { scanSegments } from "./scan.js";
-import { type SegmentName, segmentName } from "./segment-name.js";
+import { MessageWriter } from "../message-writer.ts";
+import { StorageError } from "../storage-error.ts";
+import { EntryReader } from "./entry-reader.ts";
+import { listSegments, readValidSnapshots, readWal } from "./read-wal.ts";
+import { RecordType } from "./records.ts";
+import { scanSegments } from "./scan.ts";
+import { type SegmentName, segmentName } from "./segment-name.ts";
 import {
   CONF_STATE,
   createWal,
@@ -21,7 +21,7 @@ import {
   SYNC,
   texts,
   WAL_DIRECTORY,
-} from "./test-support.js";
+} from "./test-support.ts";
 
 const SEGMENT_BYTES = 2048;
 const SNAPSHOT = { index: 12, term: 1 };

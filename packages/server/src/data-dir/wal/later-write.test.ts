@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import type { FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test, vi } from "vitest";
-import { readWal } from "./read-wal.js";
-import { RecordEncoder } from "./record-encoder.js";
-import { encodeMetadata, encodeWalSnapshot, RecordType } from "./records.js";
+import { readWal } from "./read-wal.ts";
+import { RecordEncoder } from "./record-encoder.ts";
+import { encodeMetadata, encodeWalSnapshot, RecordType } from "./records.ts";
 import {
   createWal,
   hardState,
@@ -14,8 +14,8 @@ import {
   START,
   SYNC,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 const PATH = join(WAL_DIRECTORY, "0000000000000000-0000000000000000.wal");
 const SECTOR = 512;

@@ -6,8 +6,8 @@
 import { WireError } from "@kvorum/api";
 import type { File } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import { READ_CHUNK_BYTES } from "../limits.js";
-import { decodeRecord, RecordType, stampInHardState } from "./records.js";
+import { READ_CHUNK_BYTES } from "../limits.ts";
+import { decodeRecord, RecordType, stampInHardState } from "./records.ts";
 
 /** Where the scan of a segment has ended. */
 export interface Gap {

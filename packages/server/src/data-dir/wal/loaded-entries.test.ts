@@ -1,7 +1,7 @@
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { LoadedEntries } from "./loaded-entries.js";
-import { makeEntries } from "./test-support.js";
+import { LoadedEntries } from "./loaded-entries.ts";
+import { makeEntries } from "./test-support.ts";
 
 const bytes = (entries: readonly Entry[]) => entries.map(({ data }) => data.length);
 

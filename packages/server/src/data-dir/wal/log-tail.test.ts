@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
 import { expect, test, vi } from "vitest";
-import { ZEROS_AHEAD } from "../limits.js";
+import { ZEROS_AHEAD } from "../limits.ts";
 import {
   METADATA,
   makeEntries,
@@ -9,8 +9,8 @@ import {
   openWal,
   SYNC,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 const segmentBytes = 2 << 20;
 

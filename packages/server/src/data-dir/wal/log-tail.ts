@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import type { File } from "@kvorum/base";
-import { PREPARE_NEXT_AT_FILL, ZEROS_AHEAD } from "../limits.js";
-import { mayPreallocate } from "./may-preallocate.js";
-import type { LogEnd } from "./open-log.js";
-import { fillWithZeros } from "./segment-file.js";
-import type { SegmentName } from "./segment-name.js";
-import { SegmentPipeline, type SegmentPipelineOptions } from "./segment-pipeline.js";
+import { PREPARE_NEXT_AT_FILL, ZEROS_AHEAD } from "../limits.ts";
+import { mayPreallocate } from "./may-preallocate.ts";
+import type { LogEnd } from "./open-log.ts";
+import { fillWithZeros } from "./segment-file.ts";
+import type { SegmentName } from "./segment-name.ts";
+import { SegmentPipeline, type SegmentPipelineOptions } from "./segment-pipeline.ts";
 
 /**
  * The segment that the WAL appends to. Its methods are called one at a time, and throw the file

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SEGMENT_BYTES } from "../limits.js";
+import { SEGMENT_BYTES } from "../limits.ts";
 import {
   METADATA,
   makeEntries,
@@ -7,8 +7,8 @@ import {
   openWal,
   SYNC,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 const MB = 1_000_000;
 

@@ -1,6 +1,6 @@
 import { systemCode } from "@kvorum/base";
-import { PREALLOCATION_HEADROOM } from "../limits.js";
-import type { WalOptions } from "./open-log.js";
+import { PREALLOCATION_HEADROOM } from "../limits.ts";
+import type { WalOptions } from "./open-log.ts";
 
 /**
  * Whether the WAL may take `bytes` of the disk before it needs them. That is optional, so it must

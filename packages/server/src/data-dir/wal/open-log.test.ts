@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { createWal, makeEntries, newFileSystem, SYNC } from "./test-support.js";
+import { createWal, makeEntries, newFileSystem, SYNC } from "./test-support.ts";
 
 test("a new log is renamed while none of its files is open, as CIFS demands", async () => {
   const fs = await newFileSystem();

@@ -1,19 +1,19 @@
 import { join } from "node:path";
 import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import { removeHistoryMark } from "./history-mark.js";
-import type { LoadingBound } from "./loaded-entries.js";
-import { mayPreallocate } from "./may-preallocate.js";
+import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { removeHistoryMark } from "./history-mark.ts";
+import type { LoadingBound } from "./loaded-entries.ts";
+import { mayPreallocate } from "./may-preallocate.ts";
 import {
   type CollectedWal,
   collectWal,
   hasWal,
   type WalContent,
   type WalStart,
-} from "./read-wal.js";
-import { RecordEncoder } from "./record-encoder.js";
+} from "./read-wal.ts";
+import { RecordEncoder } from "./record-encoder.ts";
 import {
   EMPTY_HARD_STATE,
   encodeMetadata,
@@ -21,12 +21,12 @@ import {
   isEmptyHardState,
   RecordType,
   type WalMetadata,
-} from "./records.js";
-import { type Repair, repairTornTail } from "./repair.js";
-import { corruptLog } from "./scan.js";
-import { createSegmentFile, fillWithZeros } from "./segment-file.js";
-import { type SegmentName, segmentName } from "./segment-name.js";
-import { PREPARED_NAME, removePrepared } from "./segment-pipeline.js";
+} from "./records.ts";
+import { type Repair, repairTornTail } from "./repair.ts";
+import { corruptLog } from "./scan.ts";
+import { createSegmentFile, fillWithZeros } from "./segment-file.ts";
+import { type SegmentName, segmentName } from "./segment-name.ts";
+import { PREPARED_NAME, removePrepared } from "./segment-pipeline.ts";
 
 export interface WalOptions {
   readonly fs: FileSystem;

@@ -2,9 +2,9 @@ import { join } from "node:path";
 import type { LogIndex, MemoryFileSystem } from "@kvorum/base";
 import type { HardState } from "@kvorum/raft";
 import { beforeEach, expect, test, vi } from "vitest";
-import { readValidSnapshots } from "./read-wal.js";
-import { parseSegmentName } from "./segment-name.js";
-import { createWal, makeEntries, newFileSystem, WAL_DIRECTORY } from "./test-support.js";
+import { readValidSnapshots } from "./read-wal.ts";
+import { parseSegmentName } from "./segment-name.ts";
+import { createWal, makeEntries, newFileSystem, WAL_DIRECTORY } from "./test-support.ts";
 
 const SYNC = { sync: true };
 const VOTERS = { voters: [1n], learners: [], votersOutgoing: [], learnersNext: [] };

@@ -1,9 +1,9 @@
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import { decodeEntry } from "../decode-entry.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import { LoadedEntries, type LoadingBound } from "./loaded-entries.js";
+import { decodeEntry } from "../decode-entry.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { LoadedEntries, type LoadingBound } from "./loaded-entries.ts";
 import {
   decodeHardState,
   decodeMetadata,
@@ -14,9 +14,9 @@ import {
   type WalMetadata,
   type WalRecord,
   type WalSnapshot,
-} from "./records.js";
-import { type ScanEnd, type ScanOptions, scanSegments } from "./scan.js";
-import { type SegmentName, segmentsAmong } from "./segment-name.js";
+} from "./records.ts";
+import { type ScanEnd, type ScanOptions, scanSegments } from "./scan.ts";
+import { type SegmentName, segmentsAmong } from "./segment-name.ts";
 
 /** Where reading starts: a snapshot that was saved, or index 0 and term 0 for the whole WAL. */
 export interface WalStart {

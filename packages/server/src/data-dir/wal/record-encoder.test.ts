@@ -3,9 +3,9 @@ import { createPrng } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
-import { decodeEntry } from "../decode-entry.js";
-import { BORROWED_BYTES_MIN } from "../limits.js";
-import { RecordEncoder } from "./record-encoder.js";
+import { decodeEntry } from "../decode-entry.ts";
+import { BORROWED_BYTES_MIN } from "../limits.ts";
+import { RecordEncoder } from "./record-encoder.ts";
 import {
   decodeHardState,
   decodeRecord,
@@ -13,8 +13,8 @@ import {
   encodeMetadata,
   encodeWalSnapshot,
   RecordType,
-} from "./records.js";
-import { texts } from "./test-support.js";
+} from "./records.ts";
+import { texts } from "./test-support.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? 20_260_101);
 

@@ -1,8 +1,8 @@
 import { varintSize, writeVarint } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry, HardState } from "@kvorum/raft";
-import { BORROWED_BYTES_MIN } from "../limits.js";
-import { encodeHardState, RecordType, type Stamp } from "./records.js";
+import { BORROWED_BYTES_MIN } from "../limits.ts";
+import { encodeHardState, RecordType, type Stamp } from "./records.ts";
 
 const LENGTH_BYTES = 8;
 /** The longest varint of a checksum; 15 of 16 checksums have this length. */

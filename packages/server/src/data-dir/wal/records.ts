@@ -1,8 +1,8 @@
 import { WireReader } from "@kvorum/api";
 import type { ClusterId, LogIndex, MemberId, Term } from "@kvorum/base";
 import type { ConfState, HardState } from "@kvorum/raft";
-import { decodeConfState, encodeConfState } from "../conf-state.js";
-import { MessageWriter } from "../message-writer.js";
+import { decodeConfState, encodeConfState } from "../conf-state.ts";
+import { MessageWriter } from "../message-writer.ts";
 
 /**
  * The records of the WAL. A frame on disk:

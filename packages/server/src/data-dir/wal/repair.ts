@@ -1,7 +1,7 @@
 import type { FileSystem } from "@kvorum/base";
-import { fromSystemError } from "../storage-error.js";
-import { copySegment } from "./copy-segment.js";
-import type { TornTail } from "./scan.js";
+import { fromSystemError } from "../storage-error.ts";
+import { copySegment } from "./copy-segment.ts";
+import type { TornTail } from "./scan.ts";
 
 export interface Repair extends TornTail {
   /** The file as it was found, kept beside it. */

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import type { MemoryFileSystem } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { BATCH_BUFFER_KEPT_BYTES } from "../limits.js";
-import { readValidSnapshots, readWal } from "./read-wal.js";
-import { rewriteWal } from "./rewrite-wal.js";
+import { BATCH_BUFFER_KEPT_BYTES } from "../limits.ts";
+import { readValidSnapshots, readWal } from "./read-wal.ts";
+import { rewriteWal } from "./rewrite-wal.ts";
 import {
   CONF_STATE,
   createWal,
@@ -16,7 +16,7 @@ import {
   START,
   SYNC,
   texts,
-} from "./test-support.js";
+} from "./test-support.ts";
 
 const snapshot = { index: 50, term: 1, confState: CONF_STATE };
 

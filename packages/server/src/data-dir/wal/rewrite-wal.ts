@@ -14,11 +14,11 @@
 import { join } from "node:path";
 import { assert, cleanUpAfter, type FileSystem } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import { removeHistoryMark } from "./history-mark.js";
-import { collectWal, listSegments, type WalStart } from "./read-wal.js";
-import { RecordEncoder } from "./record-encoder.js";
+import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { removeHistoryMark } from "./history-mark.ts";
+import { collectWal, listSegments, type WalStart } from "./read-wal.ts";
+import { RecordEncoder } from "./record-encoder.ts";
 import {
   encodeMetadata,
   encodeWalSnapshot,
@@ -26,11 +26,11 @@ import {
   RecordType,
   type WalMetadata,
   type WalSnapshot,
-} from "./records.js";
-import { scanSegments } from "./scan.js";
-import { createSegmentFile } from "./segment-file.js";
-import { type SegmentName, segmentName } from "./segment-name.js";
-import { PREPARED_NAME } from "./segment-pipeline.js";
+} from "./records.ts";
+import { scanSegments } from "./scan.ts";
+import { createSegmentFile } from "./segment-file.ts";
+import { type SegmentName, segmentName } from "./segment-name.ts";
+import { PREPARED_NAME } from "./segment-pipeline.ts";
 
 export interface RewriteOptions {
   readonly fs: FileSystem;

@@ -3,12 +3,12 @@ import { WireError } from "@kvorum/api";
 import { REPLACE_MEMBER } from "@kvorum/backends";
 import { type FileSystem, messageOf, SALVAGE_MEMBER } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import { SECTOR_BYTES } from "../limits.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import { FrameReader } from "./frame-reader.js";
-import { findLaterWrite } from "./later-write.js";
-import { decodeRecord, RecordType, stampInHardState, type WalRecord } from "./records.js";
-import type { SegmentName } from "./segment-name.js";
+import { SECTOR_BYTES } from "../limits.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { FrameReader } from "./frame-reader.ts";
+import { findLaterWrite } from "./later-write.ts";
+import { decodeRecord, RecordType, stampInHardState, type WalRecord } from "./records.ts";
+import type { SegmentName } from "./segment-name.ts";
 
 /** The end of the last segment, where a power loss cut a write short. */
 export interface TornTail {

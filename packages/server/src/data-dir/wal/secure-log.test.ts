@@ -1,6 +1,6 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { secureLog } from "./secure-log.js";
+import { secureLog } from "./secure-log.ts";
 
 test("a start on a full disk takes the room of its leftovers, and leaves none", async () => {
   const fs = new MemoryFileSystem();

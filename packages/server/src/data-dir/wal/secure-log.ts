@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import { cleanUpAfter, type File, type FileSystem, syncNames } from "@kvorum/base";
-import { fromSystemError } from "../storage-error.js";
-import { copySegment } from "./copy-segment.js";
-import { listSegments } from "./read-wal.js";
-import { PREPARED_NAME, removePrepared } from "./segment-pipeline.js";
+import { fromSystemError } from "../storage-error.ts";
+import { copySegment } from "./copy-segment.ts";
+import { listSegments } from "./read-wal.ts";
+import { PREPARED_NAME, removePrepared } from "./segment-pipeline.ts";
 
 /**
  * Makes the WAL durable before a start reads it. A process that ended during a write, or because a

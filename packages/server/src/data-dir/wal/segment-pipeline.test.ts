@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { reserveSpace } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { expect, onTestFinished, test } from "vitest";
-import { SegmentPipeline } from "./segment-pipeline.js";
+import { SegmentPipeline } from "./segment-pipeline.ts";
 
 const segmentBytes = 4 << 20;
 

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import type { File, FileSystem } from "@kvorum/base";
-import { HISTORY_MARK_NAME, hasHistoryMark } from "./history-mark.js";
-import { mayPreallocate } from "./may-preallocate.js";
-import { createSegmentFile } from "./segment-file.js";
+import { HISTORY_MARK_NAME, hasHistoryMark } from "./history-mark.ts";
+import { mayPreallocate } from "./may-preallocate.ts";
+import { createSegmentFile } from "./segment-file.ts";
 
 export interface SegmentPipelineOptions {
   readonly fs: FileSystem;

@@ -8,7 +8,7 @@ import {
   openWal,
   SYNC,
   texts,
-} from "./test-support.js";
+} from "./test-support.ts";
 
 describe("a start from a snapshot", () => {
   test("leaves out what another leader had sent before this one sent the snapshot", async () => {

@@ -1,7 +1,7 @@
 import { MemoryFileSystem, type Prng } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import { secureLog } from "./secure-log.js";
-import { type OpenedWal, Wal } from "./wal.js";
+import { secureLog } from "./secure-log.ts";
+import { type OpenedWal, Wal } from "./wal.ts";
 
 /** What the tests of the log share. */
 export const WAL_DIRECTORY = "/data/member/wal";

@@ -1,9 +1,9 @@
 import { join } from "node:path";
 import type { FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { StorageError } from "../storage-error.js";
-import { RecordEncoder } from "./record-encoder.js";
-import { decodeRecord } from "./records.js";
+import { StorageError } from "../storage-error.ts";
+import { RecordEncoder } from "./record-encoder.ts";
+import { decodeRecord } from "./records.ts";
 import {
   createWal,
   makeEntries,
@@ -11,8 +11,8 @@ import {
   openWal,
   texts,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 const SYNC = { sync: true };
 const SEGMENT_BYTES = 4096;

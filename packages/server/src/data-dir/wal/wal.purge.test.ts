@@ -8,8 +8,8 @@ import {
   newFileSystem,
   SYNC,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 /** Entries 1 to 4 fill a segment each. */
 async function fourSegments(clock = new SimulatedClock()) {

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import type { MemoryFileSystem } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { describe, expect, test } from "vitest";
-import type { StorageError } from "../storage-error.js";
-import { hasWal, readValidSnapshots, readWal } from "./read-wal.js";
+import type { StorageError } from "../storage-error.ts";
+import { hasWal, readValidSnapshots, readWal } from "./read-wal.ts";
 import {
   CONF_STATE,
   createWal,
@@ -18,8 +18,8 @@ import {
   SYNC,
   texts,
   WAL_DIRECTORY,
-} from "./test-support.js";
-import { Wal } from "./wal.js";
+} from "./test-support.ts";
+import { Wal } from "./wal.ts";
 
 async function codeOf(promise: Promise<unknown>): Promise<string> {
   return promise.then(

@@ -1,9 +1,9 @@
 import { assert, type LogIndex, violated } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.js";
-import { purgeOldest } from "../purge.js";
-import { fromSystemError, StorageError } from "../storage-error.js";
-import { LogTail } from "./log-tail.js";
+import { BATCH_BUFFER_KEPT_BYTES, BATCH_BUFFER_START_BYTES, SEGMENT_BYTES } from "../limits.ts";
+import { purgeOldest } from "../purge.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { LogTail } from "./log-tail.ts";
 import {
   type CreateWalOptions,
   createLog,
@@ -11,12 +11,12 @@ import {
   type OpenWalOptions,
   openLog,
   type WalOptions,
-} from "./open-log.js";
-import type { WalContent } from "./read-wal.js";
-import { RecordEncoder } from "./record-encoder.js";
-import { encodeWalSnapshot, isEmptyHardState, RecordType, type WalSnapshot } from "./records.js";
-import type { Repair } from "./repair.js";
-import { parseSegmentName, type SegmentName, segmentName } from "./segment-name.js";
+} from "./open-log.ts";
+import type { WalContent } from "./read-wal.ts";
+import { RecordEncoder } from "./record-encoder.ts";
+import { encodeWalSnapshot, isEmptyHardState, RecordType, type WalSnapshot } from "./records.ts";
+import type { Repair } from "./repair.ts";
+import { parseSegmentName, type SegmentName, segmentName } from "./segment-name.ts";
 
 export interface OpenedWal extends WalContent {
   /** Ready for appending. */

@@ -9,28 +9,28 @@ import { join } from "node:path";
 import { type DirectoryLock, type FileLocks, fileLocks, lockDirectory } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { type LogIndex, messageOf, shellWord } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.js";
-import { storedEngineOf } from "../../data-dir/engine-file.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.ts";
+import { storedEngineOf } from "../../data-dir/engine-file.ts";
 import {
   etcdDatabasePath,
   hasEtcdDatabase,
   refuseCopiedBack,
-} from "../../data-dir/foreign-data.js";
-import { StagedStore } from "../../data-dir/staged-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { hasWal, listSegments } from "../../data-dir/wal/read-wal.js";
-import type { Conversion } from "../convert/conversion.js";
-import { refuseVolatile } from "../convert/convert-data-dir.js";
-import { type ConversionTarget, copyToEngine } from "../convert/copy-to-engine.js";
-import { measureSample } from "../convert/estimate.js";
-import { type ConversionPlan, planCopy } from "../convert/plan.js";
-import { ConversionProgress, type ProgressOptions } from "../convert/progress.js";
-import { kvorumStartDemands } from "../convert/start-demands.js";
-import { type CheckOptions, checkAdoptable } from "./check-adoptable.js";
-import { type EtcdDatabase, openEtcdDatabase, viewOfBolt } from "./etcd-database.js";
-import { refuseUnkeepable } from "./keep-database.js";
-import { removeKvorumFiles, switchToKvorum } from "./switch-owner.js";
+} from "../../data-dir/foreign-data.ts";
+import { StagedStore } from "../../data-dir/staged-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { hasWal, listSegments } from "../../data-dir/wal/read-wal.ts";
+import type { Conversion } from "../convert/conversion.ts";
+import { refuseVolatile } from "../convert/convert-data-dir.ts";
+import { type ConversionTarget, copyToEngine } from "../convert/copy-to-engine.ts";
+import { measureSample } from "../convert/estimate.ts";
+import { type ConversionPlan, planCopy } from "../convert/plan.ts";
+import { ConversionProgress, type ProgressOptions } from "../convert/progress.ts";
+import { kvorumStartDemands } from "../convert/start-demands.ts";
+import { type CheckOptions, checkAdoptable } from "./check-adoptable.ts";
+import { type EtcdDatabase, openEtcdDatabase, viewOfBolt } from "./etcd-database.ts";
+import { refuseUnkeepable } from "./keep-database.ts";
+import { removeKvorumFiles, switchToKvorum } from "./switch-owner.ts";
 
 export interface AdoptOptions
   extends CheckOptions,

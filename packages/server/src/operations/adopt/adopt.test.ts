@@ -2,20 +2,20 @@ import { createMemoryEngine, type FileLocks } from "@kvorum/backends";
 import { type FileSystem, utf8 } from "@kvorum/base";
 import { ConfChangeType, EntryType } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
-import { openDisk } from "../../boot/open-disk.js";
-import { bootOptions } from "../../boot/testing/boot-options.js";
-import { hasEtcdDatabase } from "../../data-dir/foreign-data.js";
-import { MessageWriter } from "../../data-dir/message-writer.js";
-import { receivedDatabasePath } from "../../data-dir/received-marks.js";
-import { encodeSnapFile } from "../../data-dir/snap-files/snap-file.js";
-import { snapName } from "../../data-dir/snap-files/snap-store.js";
-import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
-import { makeEntries, SYNC } from "../../data-dir/wal/test-support.js";
-import { Wal } from "../../data-dir/wal/wal.js";
-import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { fileEngine } from "../convert/testing/file-engine.js";
-import type { AdoptOptions } from "./adopt-data-dir.js";
-import { finishReturn } from "./convert-to-etcd.js";
+import { openDisk } from "../../boot/open-disk.ts";
+import { bootOptions } from "../../boot/testing/boot-options.ts";
+import { hasEtcdDatabase } from "../../data-dir/foreign-data.ts";
+import { MessageWriter } from "../../data-dir/message-writer.ts";
+import { receivedDatabasePath } from "../../data-dir/received-marks.ts";
+import { encodeSnapFile } from "../../data-dir/snap-files/snap-file.ts";
+import { snapName } from "../../data-dir/snap-files/snap-store.ts";
+import { readValidSnapshots } from "../../data-dir/wal/read-wal.ts";
+import { makeEntries, SYNC } from "../../data-dir/wal/test-support.ts";
+import { Wal } from "../../data-dir/wal/wal.ts";
+import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
+import { fileEngine } from "../convert/testing/file-engine.ts";
+import type { AdoptOptions } from "./adopt-data-dir.ts";
+import { finishReturn } from "./convert-to-etcd.ts";
 import {
   changeEntry,
   DATABASE,
@@ -28,7 +28,7 @@ import {
   SNAPSHOT_INDEX,
   TERM,
   writeDatabase,
-} from "./testing/etcd-directory.js";
+} from "./testing/etcd-directory.ts";
 import {
   adopt,
   adopted,
@@ -40,7 +40,7 @@ import {
   ownFiles,
   recordsIn,
   withReceived,
-} from "./testing/starts.js";
+} from "./testing/starts.ts";
 
 const KEPT = "/data/member/etcd-backup.db";
 

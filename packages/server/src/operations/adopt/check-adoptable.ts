@@ -1,23 +1,23 @@
 // The reasons to refuse an etcd directory. Nothing here writes.
 
 import { hexId, REPLACE_MEMBER } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { bySnapshot } from "../../data-dir/foreign-data.js";
-import { EMPTY_STORE, judge } from "../../data-dir/judge/judge.js";
-import { newestSnapshotIndex, startFor } from "../../data-dir/judge/wal-summary.js";
-import { missingDatabase, receivedDatabasePath } from "../../data-dir/received-marks.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { changeMembers } from "../../replication/membership/change-members.js";
-import { firstResponse } from "../../replication/peer/first-response.js";
-import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.js";
-import { AUTH_PATCH_MIN, checksTooLittle } from "../../state-machine/auth/old-etcd.js";
-import { membershipDifference } from "./check-membership.js";
-import { checkPermissions } from "./check-permissions.js";
-import { checkV2Store } from "./check-v2-store.js";
-import type { EtcdDatabase } from "./etcd-database.js";
-import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
-import type { StoreState } from "./store-state.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { bySnapshot } from "../../data-dir/foreign-data.ts";
+import { EMPTY_STORE, judge } from "../../data-dir/judge/judge.ts";
+import { newestSnapshotIndex, startFor } from "../../data-dir/judge/wal-summary.ts";
+import { missingDatabase, receivedDatabasePath } from "../../data-dir/received-marks.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { changeMembers } from "../../replication/membership/change-members.ts";
+import { firstResponse } from "../../replication/peer/first-response.ts";
+import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.ts";
+import { AUTH_PATCH_MIN, checksTooLittle } from "../../state-machine/auth/old-etcd.ts";
+import { membershipDifference } from "./check-membership.ts";
+import { checkPermissions } from "./check-permissions.ts";
+import { checkV2Store } from "./check-v2-store.ts";
+import type { EtcdDatabase } from "./etcd-database.ts";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.ts";
+import type { StoreState } from "./store-state.ts";
 
 /**
  * How long a peer may take to tell its version. A member that is itself adopting accepts the

@@ -2,12 +2,12 @@
 // configuration from the last snapshot and the log, and their databases are known to keep removed
 // members (fixed in 3.5.26) and promoted learners. A wrong voter changes the quorum.
 import { hexId } from "@kvorum/base";
-import type { SnapMembership } from "../../data-dir/snap-files/membership-json.js";
-import { changeMembers } from "../../replication/membership/change-members.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { eventsOf, type LogSummary } from "./log-summary.js";
-import { emptyCluster, type StoreState } from "./store-state.js";
+import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { changeMembers } from "../../replication/membership/change-members.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { eventsOf, type LogSummary } from "./log-summary.ts";
+import { emptyCluster, type StoreState } from "./store-state.ts";
 
 export interface MembershipRecords {
   readonly store: StoreState;

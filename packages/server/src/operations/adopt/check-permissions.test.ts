@@ -8,8 +8,8 @@ import {
   etcdDirectory,
   filesOf,
   requestEntry,
-} from "./testing/etcd-directory.js";
-import { adopt } from "./testing/starts.js";
+} from "./testing/etcd-directory.ts";
+import { adopt } from "./testing/starts.ts";
 
 // The user "app" may write the key "w", and read and write "rw". The lease 7 has the key "other",
 // and the lease 8 had it before.

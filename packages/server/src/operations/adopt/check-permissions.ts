@@ -1,18 +1,18 @@
 import { ApiError, type DecodedProposal, decodeProposal, mvccpb } from "@kvorum/api";
 import { bytesToLatin1, type LeaseId, type LogIndex, latin1ToBytes } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import type { WalLocation } from "../../data-dir/judge/wal-summary.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { putsOf } from "../../state-machine/apply/written-keys.js";
-import { AuthApplier } from "../../state-machine/auth/auth-applier.js";
-import { ROOT } from "../../state-machine/auth/auth-info.js";
-import { AuthStore } from "../../state-machine/auth/auth-store.js";
-import { partCheckedByOldEtcd } from "../../state-machine/auth/old-etcd.js";
-import { RequestRefusals } from "../../state-machine/auth/request-refusals.js";
-import { noTokens } from "../../state-machine/auth/tokens/no-tokens.js";
-import type { EtcdDatabase } from "./etcd-database.js";
-import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
-import { copyBuckets } from "./store-state.js";
+import type { WalLocation } from "../../data-dir/judge/wal-summary.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { putsOf } from "../../state-machine/apply/written-keys.ts";
+import { AuthApplier } from "../../state-machine/auth/auth-applier.ts";
+import { ROOT } from "../../state-machine/auth/auth-info.ts";
+import { AuthStore } from "../../state-machine/auth/auth-store.ts";
+import { partCheckedByOldEtcd } from "../../state-machine/auth/old-etcd.ts";
+import { RequestRefusals } from "../../state-machine/auth/request-refusals.ts";
+import { noTokens } from "../../state-machine/auth/tokens/no-tokens.ts";
+import type { EtcdDatabase } from "./etcd-database.ts";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.ts";
+import { copyBuckets } from "./store-state.ts";
 
 export interface PermissionSources extends WalLocation {
   readonly database: EtcdDatabase;

@@ -2,14 +2,14 @@ import { join } from "node:path";
 import { type MemoryFileSystem, utf8 } from "@kvorum/base";
 import { EntryType } from "@kvorum/raft";
 import { describe, expect, test, vi } from "vitest";
-import { MessageWriter } from "../../data-dir/message-writer.js";
-import { encodeMembership } from "../../data-dir/snap-files/membership-json.js";
-import { encodeSnapFile } from "../../data-dir/snap-files/snap-file.js";
-import { snapName } from "../../data-dir/snap-files/snap-store.js";
-import { makeEntries, SYNC } from "../../data-dir/wal/test-support.js";
-import { Wal } from "../../data-dir/wal/wal.js";
-import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
+import { MessageWriter } from "../../data-dir/message-writer.ts";
+import { encodeMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { encodeSnapFile } from "../../data-dir/snap-files/snap-file.ts";
+import { snapName } from "../../data-dir/snap-files/snap-store.ts";
+import { makeEntries, SYNC } from "../../data-dir/wal/test-support.ts";
+import { Wal } from "../../data-dir/wal/wal.ts";
+import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
 import {
   type DirectoryContent,
   etcdDirectory,
@@ -18,8 +18,8 @@ import {
   PATHS,
   SNAPSHOT_INDEX,
   TERM,
-} from "./testing/etcd-directory.js";
-import { adopt, etcdFinds, kvorumFinds } from "./testing/starts.js";
+} from "./testing/etcd-directory.ts";
+import { adopt, etcdFinds, kvorumFinds } from "./testing/starts.ts";
 
 const MEMBERS = [1, 2, 3].map((id) => memberOf(id));
 const confState = confStateOf(MEMBERS);

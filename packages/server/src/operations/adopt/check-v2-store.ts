@@ -2,15 +2,15 @@
 // replays the WAL from there. Kvorum reads neither, so it would lose the v2 keys.
 import { join } from "node:path";
 import { messageOf } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { bySnapshot, etcdDatabasePath } from "../../data-dir/foreign-data.js";
-import type { Position } from "../../data-dir/position.js";
-import { decodeStore, type SnapMembership } from "../../data-dir/snap-files/membership-json.js";
-import { type LoadedSnap, SnapStore, snapName } from "../../data-dir/snap-files/snap-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
-import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { bySnapshot, etcdDatabasePath } from "../../data-dir/foreign-data.ts";
+import type { Position } from "../../data-dir/position.ts";
+import { decodeStore, type SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { type LoadedSnap, SnapStore, snapName } from "../../data-dir/snap-files/snap-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { readValidSnapshots } from "../../data-dir/wal/read-wal.ts";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.ts";
 
 export type V2CheckOptions = Pick<MemberOptions, "fs" | "engine" | "logger">;
 

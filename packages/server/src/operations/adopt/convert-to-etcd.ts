@@ -13,40 +13,40 @@ import {
   writeBoltFileTo,
 } from "@kvorum/backends/boltfile";
 import { cleanUpAfter, messageOf } from "@kvorum/base";
-import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.js";
-import { hasEtcdDatabase, refuseCopiedBack } from "../../data-dir/foreign-data.js";
-import { refusePendingJump } from "../../data-dir/revision-jump.js";
-import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { findLeftovers } from "../../data-dir/unnamed-stores.js";
-import { rewriteWal } from "../../data-dir/wal/rewrite-wal.js";
-import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.js";
-import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { minorOf } from "../../shared/config/version.js";
-import { type ContentHashes, totalOf } from "../convert/content-hashes.js";
-import { type Conversion, verifyCopy } from "../convert/conversion.js";
+import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.ts";
+import { hasEtcdDatabase, refuseCopiedBack } from "../../data-dir/foreign-data.ts";
+import { refusePendingJump } from "../../data-dir/revision-jump.ts";
+import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import { rewriteWal } from "../../data-dir/wal/rewrite-wal.ts";
+import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.ts";
+import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
+import { minorOf } from "../../shared/config/version.ts";
+import { type ContentHashes, totalOf } from "../convert/content-hashes.ts";
+import { type Conversion, verifyCopy } from "../convert/conversion.ts";
 import {
   type ConvertOptions,
   refuseVolatile,
   SAVE_A_SNAPSHOT,
   withSource,
-} from "../convert/convert-data-dir.js";
-import { refuseAboveQuota } from "../convert/estimate.js";
-import { type SourceStore, viewToRead } from "../convert/open-source.js";
+} from "../convert/convert-data-dir.ts";
+import { refuseAboveQuota } from "../convert/estimate.ts";
+import { type SourceStore, viewToRead } from "../convert/open-source.ts";
 import {
   type ConversionReport,
   explainFullDisk,
   type PlannedCopy,
   planCopy,
   recheckSpace,
-} from "../convert/plan.js";
-import type { RecordSample } from "../convert/sample.js";
-import { etcdStartDemands, removalCredit } from "../convert/start-demands.js";
-import { viewOfBolt } from "./etcd-database.js";
-import { findKeptDatabase } from "./keep-database.js";
-import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.js";
-import { readStoreState, type StoreState } from "./store-state.js";
-import { removeIfPresent, removeKvorumFiles, switchToEtcd } from "./switch-owner.js";
+} from "../convert/plan.ts";
+import type { RecordSample } from "../convert/sample.ts";
+import { etcdStartDemands, removalCredit } from "../convert/start-demands.ts";
+import { viewOfBolt } from "./etcd-database.ts";
+import { findKeptDatabase } from "./keep-database.ts";
+import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.ts";
+import { readStoreState, type StoreState } from "./store-state.ts";
+import { removeIfPresent, removeKvorumFiles, switchToEtcd } from "./switch-owner.ts";
 
 export type ToEtcdOptions = Omit<ConvertOptions, "to">;
 

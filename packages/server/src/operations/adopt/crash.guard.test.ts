@@ -6,10 +6,10 @@ import {
   syncNames,
 } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { hasEtcdDatabase } from "../../data-dir/foreign-data.js";
-import { makeEntries, SYNC } from "../../data-dir/wal/test-support.js";
-import { Wal } from "../../data-dir/wal/wal.js";
-import { DATABASE, etcdDirectory, PATHS, SNAPSHOT_INDEX, TERM } from "./testing/etcd-directory.js";
+import { hasEtcdDatabase } from "../../data-dir/foreign-data.ts";
+import { makeEntries, SYNC } from "../../data-dir/wal/test-support.ts";
+import { Wal } from "../../data-dir/wal/wal.ts";
+import { DATABASE, etcdDirectory, PATHS, SNAPSHOT_INDEX, TERM } from "./testing/etcd-directory.ts";
 import {
   adopt,
   adopted,
@@ -18,7 +18,7 @@ import {
   kvorumFinds,
   ownFiles,
   withReceived,
-} from "./testing/starts.js";
+} from "./testing/starts.ts";
 
 async function withoutLinks(): Promise<MemoryFileSystem> {
   const link = () => Promise.reject(Object.assign(new Error("EPERM"), { code: "EPERM" }));

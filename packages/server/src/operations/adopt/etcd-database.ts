@@ -2,12 +2,12 @@ import { BUCKETS, type View } from "@kvorum/backends";
 import { type BoltFile, readBoltFile } from "@kvorum/backends/boltfile";
 import { scanWithoutDigest } from "@kvorum/backends/digest";
 import type { File, FileSystem } from "@kvorum/base";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { etcdDatabasePath } from "../../data-dir/foreign-data.js";
-import { receivedDatabasePath } from "../../data-dir/received-marks.js";
-import { countableRevisionOf } from "../../data-dir/snapshot/import-bolt.js";
-import { readValidSnapshots } from "../../data-dir/wal/read-wal.js";
-import { readStoreState, type StoreState } from "./store-state.js";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { etcdDatabasePath } from "../../data-dir/foreign-data.ts";
+import { receivedDatabasePath } from "../../data-dir/received-marks.ts";
+import { countableRevisionOf } from "../../data-dir/snapshot/import-bolt.ts";
+import { readValidSnapshots } from "../../data-dir/wal/read-wal.ts";
+import { readStoreState, type StoreState } from "./store-state.ts";
 
 /** A bbolt file of etcd, open for reading. Its owner closes `file`. */
 export interface EtcdDatabase extends StoreState {

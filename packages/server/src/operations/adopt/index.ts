@@ -1,2 +1,2 @@
 /** The way back to etcd, for kvorumutl. */
-export { convertToEtcd, finishReturn } from "./convert-to-etcd.js";
+export { convertToEtcd, finishReturn } from "./convert-to-etcd.ts";

@@ -6,10 +6,10 @@ import {
   summarizeWal,
   type WalLocation,
   type WalSummary,
-} from "../../data-dir/judge/wal-summary.js";
-import type { Position } from "../../data-dir/position.js";
-import type { WalMetadata } from "../../data-dir/wal/records.js";
-import { revisionBumpOf } from "../../state-machine/apply/revision-bump.js";
+} from "../../data-dir/judge/wal-summary.ts";
+import type { Position } from "../../data-dir/position.ts";
+import type { WalMetadata } from "../../data-dir/wal/records.ts";
+import { revisionBumpOf } from "../../state-machine/apply/revision-bump.ts";
 
 /** The summary of an undamaged WAL, with the entries that concern a change of its owner. */
 export interface LogSummary extends WalSummary {

@@ -1,10 +1,10 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { fileEngine } from "../convert/testing/file-engine.js";
-import { PATHS } from "./testing/etcd-directory.js";
-import { Scenario, seedsToRun } from "./testing/scenario.js";
-import { etcdFinds, goBack, kvorumFinds, logOf } from "./testing/starts.js";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { fileEngine } from "../convert/testing/file-engine.ts";
+import { PATHS } from "./testing/etcd-directory.ts";
+import { Scenario, seedsToRun } from "./testing/scenario.ts";
+import { etcdFinds, goBack, kvorumFinds, logOf } from "./testing/starts.ts";
 
 /**
  * Seeded scenarios change hands between Kvorum and a model of etcd's start.

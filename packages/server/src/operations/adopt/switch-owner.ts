@@ -8,18 +8,18 @@
 // (data-dir/foreign-data.ts).
 
 import type { FileSystem } from "@kvorum/base";
-import { memberPath } from "../../data-dir/data-dir-paths.js";
-import type { StoredEngine } from "../../data-dir/engine-file.js";
+import { memberPath } from "../../data-dir/data-dir-paths.ts";
+import type { StoredEngine } from "../../data-dir/engine-file.ts";
 import {
   etcdDatabasePath,
   keepEtcdOut,
   noteDirectoryPath,
   writeKeepOut,
-} from "../../data-dir/foreign-data.js";
-import { readReceivedMarks, removeMark } from "../../data-dir/received-marks.js";
-import type { LockedDirectory, StagedStore } from "../../data-dir/staged-store.js";
-import { findLeftovers } from "../../data-dir/unnamed-stores.js";
-import { keepDatabase } from "./keep-database.js";
+} from "../../data-dir/foreign-data.ts";
+import { readReceivedMarks, removeMark } from "../../data-dir/received-marks.ts";
+import type { LockedDirectory, StagedStore } from "../../data-dir/staged-store.ts";
+import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import { keepDatabase } from "./keep-database.ts";
 
 /**
  * @param staged must be durable

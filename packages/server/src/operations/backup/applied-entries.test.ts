@@ -9,8 +9,8 @@ import {
   SYNC,
   texts,
   WAL_DIRECTORY,
-} from "../../data-dir/wal/test-support.js";
-import { AppliedEntries } from "./applied-entries.js";
+} from "../../data-dir/wal/test-support.ts";
+import { AppliedEntries } from "./applied-entries.ts";
 
 async function openWal() {
   const fs = await newFileSystem();

@@ -2,15 +2,15 @@ import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import { isForcedChange } from "../../boot/force-new-cluster.js";
-import { decodeEntry } from "../../data-dir/decode-entry.js";
-import type { Position } from "../../data-dir/position.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { EntryReader } from "../../data-dir/wal/entry-reader.js";
-import { FrameReader } from "../../data-dir/wal/frame-reader.js";
-import { listSegments } from "../../data-dir/wal/read-wal.js";
-import { decodeRecord, decodeWalSnapshot, RecordType } from "../../data-dir/wal/records.js";
-import { memberBackupLimits } from "./limits.js";
+import { isForcedChange } from "../../boot/force-new-cluster.ts";
+import { decodeEntry } from "../../data-dir/decode-entry.ts";
+import type { Position } from "../../data-dir/position.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
+import { FrameReader } from "../../data-dir/wal/frame-reader.ts";
+import { listSegments } from "../../data-dir/wal/read-wal.ts";
+import { decodeRecord, decodeWalSnapshot, RecordType } from "../../data-dir/wal/records.ts";
+import { memberBackupLimits } from "./limits.ts";
 
 /**
  * Reads applied entries back from the WAL, as far back as its files go.

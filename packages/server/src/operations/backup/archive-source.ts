@@ -17,22 +17,22 @@ import type { LogIndex } from "@kvorum/base";
 import {
   decodeMembership,
   type SnapMembership,
-} from "../../data-dir/snap-files/membership-json.js";
-import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
-import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
-import { compareFingerprints } from "../../data-dir/wal/fingerprints.js";
-import { OfflineStore } from "../offline/offline-store.js";
-import { placeStore } from "../repair/placement.js";
-import { RepairError } from "../repair/repair-error.js";
-import { buildNewStore } from "../repair/replace-store.js";
+} from "../../data-dir/snap-files/membership-json.ts";
+import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
+import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.ts";
+import { compareFingerprints } from "../../data-dir/wal/fingerprints.ts";
+import { OfflineStore } from "../offline/offline-store.ts";
+import { placeStore } from "../repair/placement.ts";
+import { RepairError } from "../repair/repair-error.ts";
+import { buildNewStore } from "../repair/replace-store.ts";
 import type {
   NewStore,
   Plan,
   PlanContext,
   RepairContext,
   RepairSource,
-} from "../repair/sources/source.js";
-import { withoutSecrets } from "./without-secrets.js";
+} from "../repair/sources/source.ts";
+import { withoutSecrets } from "./without-secrets.ts";
 
 /** A base, and how far it is replayed. */
 interface Start {

@@ -1,2 +1,2 @@
-export { OfflineStore } from "../offline/offline-store.js";
-export { planFromArchive } from "./archive-source.js";
+export { OfflineStore } from "../offline/offline-store.ts";
+export { planFromArchive } from "./archive-source.ts";

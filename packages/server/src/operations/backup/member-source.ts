@@ -17,20 +17,20 @@ import {
 import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
-import type { MemberParts } from "../../boot/open-member.js";
-import { SEGMENT_BYTES } from "../../data-dir/limits.js";
-import { readPosition } from "../../data-dir/position.js";
-import { endWith } from "../../data-dir/snapshot/end-with.js";
-import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.js";
-import { sendStore } from "../../data-dir/snapshot/send-store.js";
-import { listSegments } from "../../data-dir/wal/read-wal.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import type { PeerLink } from "../../replication/link/peer-link.js";
-import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
-import type { RevisionTimes } from "../diagnostics/times/revision-times.js";
-import { AppliedEntries } from "./applied-entries.js";
-import { memberBackupLimits } from "./limits.js";
-import { withoutSecrets } from "./without-secrets.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { SEGMENT_BYTES } from "../../data-dir/limits.ts";
+import { readPosition } from "../../data-dir/position.ts";
+import { endWith } from "../../data-dir/snapshot/end-with.ts";
+import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.ts";
+import { sendStore } from "../../data-dir/snapshot/send-store.ts";
+import { listSegments } from "../../data-dir/wal/read-wal.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import type { PeerLink } from "../../replication/link/peer-link.ts";
+import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";
+import type { RevisionTimes } from "../diagnostics/times/revision-times.ts";
+import { AppliedEntries } from "./applied-entries.ts";
+import { memberBackupLimits } from "./limits.ts";
+import { withoutSecrets } from "./without-secrets.ts";
 
 const NO_DATA = new Uint8Array(0);
 

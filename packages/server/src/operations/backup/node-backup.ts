@@ -1,16 +1,16 @@
 import { Archive, Archiver, type BackupPeers, openTarget, readKeyFile } from "@kvorum/backup";
 import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import type { MemberParts } from "../../boot/open-member.js";
-import { memberPath } from "../../data-dir/data-dir-paths.js";
-import type { PeerLink } from "../../replication/link/peer-link.js";
-import type { BackupConfig } from "../../shared/config/backup-config.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { MetricFamily, MetricType } from "../../shared/observe/metric-family.js";
-import { StartError } from "../../shared/start-error.js";
-import type { RepairSource } from "../repair/sources/source.js";
-import { archiveSource } from "./archive-source.js";
-import { type BackedUpMember, MemberSource } from "./member-source.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { memberPath } from "../../data-dir/data-dir-paths.ts";
+import type { PeerLink } from "../../replication/link/peer-link.ts";
+import type { BackupConfig } from "../../shared/config/backup-config.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { MetricFamily, MetricType } from "../../shared/observe/metric-family.ts";
+import { StartError } from "../../shared/start-error.ts";
+import type { RepairSource } from "../repair/sources/source.ts";
+import { archiveSource } from "./archive-source.ts";
+import { type BackedUpMember, MemberSource } from "./member-source.ts";
 
 /** Continuous backup of a node. */
 export interface NodeBackup {

@@ -1,6 +1,6 @@
 import { raftinternalpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import { withoutSecrets } from "./without-secrets.js";
+import { withoutSecrets } from "./without-secrets.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 

@@ -1,8 +1,8 @@
 import { apiError } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { AutoCompactor, type AutoCompactorOptions } from "./auto-compactor.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { AutoCompactor, type AutoCompactorOptions } from "./auto-compactor.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -1,10 +1,10 @@
 import { ApiError, apiErrorText } from "@kvorum/api";
 import { type Clock, type MainRevision, rethrowInvariant, type Timer } from "@kvorum/base";
-import type { AutoCompaction } from "../../shared/config/config.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { PeriodicSchedule } from "./periodic-schedule.js";
-import { RevisionSchedule } from "./revision-schedule.js";
-import type { CompactionSchedule } from "./schedule.js";
+import type { AutoCompaction } from "../../shared/config/config.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { PeriodicSchedule } from "./periodic-schedule.ts";
+import { RevisionSchedule } from "./revision-schedule.ts";
+import type { CompactionSchedule } from "./schedule.ts";
 
 export interface AutoCompactorOptions {
   readonly auto:

@@ -1,7 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
 import { goDuration } from "@kvorum/base";
-import { compactionLimits } from "./limits.js";
-import type { CompactionSchedule } from "./schedule.js";
+import { compactionLimits } from "./limits.ts";
+import type { CompactionSchedule } from "./schedule.ts";
 
 /**
  * Keeps the revisions of the last `retentionMs`. Each check notes the current revision, so the

@@ -1,6 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
-import { compactionLimits } from "./limits.js";
-import type { CompactionSchedule } from "./schedule.js";
+import { compactionLimits } from "./limits.ts";
+import type { CompactionSchedule } from "./schedule.ts";
 
 /** Keeps the newest `retentionRevisions` revisions; checks every 5 minutes. */
 export class RevisionSchedule implements CompactionSchedule {

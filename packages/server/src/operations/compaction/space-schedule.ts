@@ -1,9 +1,9 @@
 import { limits } from "@kvorum/api";
 import type { Clock, MainRevision } from "@kvorum/base";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { spaceLimits } from "../space/limits.js";
-import { compactionLimits } from "./limits.js";
-import type { CompactionSchedule } from "./schedule.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { spaceLimits } from "../space/limits.ts";
+import { compactionLimits } from "./limits.ts";
+import type { CompactionSchedule } from "./schedule.ts";
 
 export interface SpaceScheduleOptions {
   readonly opened: Pick<OpenedStore, "store" | "buffered">;

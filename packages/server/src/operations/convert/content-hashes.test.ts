@@ -1,7 +1,7 @@
 import { packedOf, type View } from "@kvorum/backends";
 import { expect, test } from "vitest";
-import { differenceOf, hashesOf } from "./content-hashes.js";
-import { RecordSample } from "./sample.js";
+import { differenceOf, hashesOf } from "./content-hashes.ts";
+import { RecordSample } from "./sample.ts";
 
 type Pair = readonly [key: string, value: string];
 

@@ -1,14 +1,14 @@
 // What the steps of a conversion share, whether source and target are engines or etcd's file.
 import type { FastView } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
-import { StorageError } from "../../data-dir/storage-error.js";
+import { StorageError } from "../../data-dir/storage-error.ts";
 import {
   type BatchListener,
   type ContentHashes,
   differenceOf,
   hashesOf,
-} from "./content-hashes.js";
-import type { ConversionProgress } from "./progress.js";
+} from "./content-hashes.ts";
+import type { ConversionProgress } from "./progress.ts";
 
 export interface Conversion {
   readonly options: {

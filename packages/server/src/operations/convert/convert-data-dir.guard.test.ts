@@ -4,17 +4,17 @@ import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum
 import { nodeClock } from "@kvorum/base/node";
 import { ArrivingIndex, encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { describe, expect, test } from "vitest";
-import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.js";
-import { bootOptions } from "../../boot/testing/boot-options.js";
-import { storeName } from "../../data-dir/data-dir-paths.js";
-import { type Position, writePosition } from "../../data-dir/position.js";
-import { markReceived } from "../../data-dir/received-marks.js";
-import { readStoredEngine } from "../../data-dir/stored-engine.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { writeDigest } from "../../state-machine/store/testing/write-digest.js";
-import { type ConvertOptions, convertDataDir } from "./convert-data-dir.js";
-import { fileEngine } from "./testing/file-engine.js";
-import { watched } from "./testing/watched.js";
+import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
+import { bootOptions } from "../../boot/testing/boot-options.ts";
+import { storeName } from "../../data-dir/data-dir-paths.ts";
+import { type Position, writePosition } from "../../data-dir/position.ts";
+import { markReceived } from "../../data-dir/received-marks.ts";
+import { readStoredEngine } from "../../data-dir/stored-engine.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { writeDigest } from "../../state-machine/store/testing/write-digest.ts";
+import { type ConvertOptions, convertDataDir } from "./convert-data-dir.ts";
+import { fileEngine } from "./testing/file-engine.ts";
+import { watched } from "./testing/watched.ts";
 
 const dataDir = "/data";
 const MEMBER = "/data/member";

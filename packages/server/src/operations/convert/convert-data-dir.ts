@@ -7,22 +7,22 @@
 import type { Engine } from "@kvorum/backends";
 import { messageOf, withoutRemedy } from "@kvorum/base";
 import { INDEX_ENDING, verifiedView } from "@kvorum/mvcc";
-import { refuseDiverged } from "../../boot/check-suspect-store.js";
-import { readCorruptionNote } from "../../data-dir/corruption-note.js";
-import { checkpointPath } from "../../data-dir/data-dir-paths.js";
-import { storedEngineOf } from "../../data-dir/engine-file.js";
-import { removeStore } from "../../data-dir/remove-store.js";
-import { StagedStore } from "../../data-dir/staged-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { installContext } from "../../state-machine/store/install-snapshot.js";
-import { blamesStore } from "../repair/proven-damage.js";
-import type { Conversion } from "./conversion.js";
-import { type ConversionTarget, copyToEngine } from "./copy-to-engine.js";
-import { measureSample } from "./estimate.js";
-import { type OpenSourceOptions, openSource, type SourceStore, viewToRead } from "./open-source.js";
-import { type ConversionReport, planCopy } from "./plan.js";
-import { ConversionProgress, type ProgressOptions } from "./progress.js";
-import { kvorumStartDemands, removalCredit } from "./start-demands.js";
+import { refuseDiverged } from "../../boot/check-suspect-store.ts";
+import { readCorruptionNote } from "../../data-dir/corruption-note.ts";
+import { checkpointPath } from "../../data-dir/data-dir-paths.ts";
+import { storedEngineOf } from "../../data-dir/engine-file.ts";
+import { removeStore } from "../../data-dir/remove-store.ts";
+import { StagedStore } from "../../data-dir/staged-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { installContext } from "../../state-machine/store/install-snapshot.ts";
+import { blamesStore } from "../repair/proven-damage.ts";
+import type { Conversion } from "./conversion.ts";
+import { type ConversionTarget, copyToEngine } from "./copy-to-engine.ts";
+import { measureSample } from "./estimate.ts";
+import { type OpenSourceOptions, openSource, type SourceStore, viewToRead } from "./open-source.ts";
+import { type ConversionReport, planCopy } from "./plan.ts";
+import { ConversionProgress, type ProgressOptions } from "./progress.ts";
+import { kvorumStartDemands, removalCredit } from "./start-demands.ts";
 
 export interface ConvertOptions extends Omit<OpenSourceOptions, "engine">, ProgressOptions {
   /** The directory's engine. */

@@ -2,14 +2,14 @@ import { type Backend, batchBytes, type FastEngine } from "@kvorum/backends";
 import { scanWithoutDigest } from "@kvorum/backends/digest";
 import { byteSourceOf, type RecordBlock, recordStream } from "@kvorum/backends/recordstream";
 import type { LogIndex } from "@kvorum/base";
-import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
-import type { StagedStore } from "../../data-dir/staged-store.js";
-import type { BuildContext } from "../../state-machine/store/install-snapshot.js";
-import { openerOfRecords } from "../../state-machine/store/received-stores.js";
-import { totalOf } from "./content-hashes.js";
-import { type Conversion, verifyCopy } from "./conversion.js";
-import { refuseAboveQuota } from "./estimate.js";
-import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.js";
+import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.ts";
+import type { StagedStore } from "../../data-dir/staged-store.ts";
+import type { BuildContext } from "../../state-machine/store/install-snapshot.ts";
+import { openerOfRecords } from "../../state-machine/store/received-stores.ts";
+import { totalOf } from "./content-hashes.ts";
+import { type Conversion, verifyCopy } from "./conversion.ts";
+import { refuseAboveQuota } from "./estimate.ts";
+import { explainFullDisk, type PlannedCopy, recheckSpace } from "./plan.ts";
 
 /** The store that a conversion builds. */
 export interface ConversionTarget extends BuildContext {

@@ -1,6 +1,6 @@
 import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { spaceByDisk } from "./disk-space.js";
+import { spaceByDisk } from "./disk-space.ts";
 
 function disks(layout: Record<string, { device: number; freeBytes: number }>): FileSystem {
   const directory = { sizeBytes: 0, isDirectory: true, isSpecial: false, modifiedMs: 0 };

@@ -1,6 +1,6 @@
 // Adds up what a conversion and the start after it need on each disk.
 import { type FileSystem, humanBytes } from "@kvorum/base";
-import { StorageError } from "../../data-dir/storage-error.js";
+import { StorageError } from "../../data-dir/storage-error.ts";
 
 /** How much more space something takes than now. It is negative if files are removed. */
 export interface SpaceDemand {

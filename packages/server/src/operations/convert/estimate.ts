@@ -1,11 +1,11 @@
 // How large the converted store will be, and whether it will fit the quota.
 
 import { humanBytes } from "@kvorum/base";
-import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.js";
-import type { StagedStore } from "../../data-dir/staged-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { BuildContext } from "../../state-machine/store/install-snapshot.js";
-import type { RecordSample } from "./sample.js";
+import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.ts";
+import type { StagedStore } from "../../data-dir/staged-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { BuildContext } from "../../state-machine/store/install-snapshot.ts";
+import type { RecordSample } from "./sample.ts";
 
 const MEBIBYTE = 1024 * 1024;
 

@@ -1,19 +1,19 @@
 import { join } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { checkedView, checkpointedSizes, verifiedView } from "@kvorum/mvcc";
-import { closeDisk, type DiskOptions, reopenDisk } from "../../boot/open-disk.js";
-import { type DataDir, openDataDir } from "../../data-dir/data-dir.js";
-import { checkpointPath, dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { readEngineFile } from "../../data-dir/engine-file.js";
-import { refuseLostWal } from "../../data-dir/judge/judge.js";
-import { type Position, readPosition } from "../../data-dir/position.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { hasWal } from "../../data-dir/wal/read-wal.js";
-import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.js";
-import { createServerHistograms } from "../../shared/observe/server-histograms.js";
-import { refuseShortStart, spaceByDisk } from "./disk-space.js";
-import type { PlanOptions } from "./plan.js";
-import { recoveryDemand } from "./start-demands.js";
+import { closeDisk, type DiskOptions, reopenDisk } from "../../boot/open-disk.ts";
+import { type DataDir, openDataDir } from "../../data-dir/data-dir.ts";
+import { checkpointPath, dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { readEngineFile } from "../../data-dir/engine-file.ts";
+import { refuseLostWal } from "../../data-dir/judge/judge.ts";
+import { type Position, readPosition } from "../../data-dir/position.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { hasWal } from "../../data-dir/wal/read-wal.ts";
+import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.ts";
+import { createServerHistograms } from "../../shared/observe/server-histograms.ts";
+import { refuseShortStart, spaceByDisk } from "./disk-space.ts";
+import type { PlanOptions } from "./plan.ts";
+import { recoveryDemand } from "./start-demands.ts";
 
 /** The store to convert, in a locked data directory. */
 export interface SourceStore {

@@ -1,7 +1,7 @@
 // The first step of a conversion: read the source, and refuse a copy that can't succeed.
 import type { FastView } from "@kvorum/backends";
-import { type ContentHashes, totalOf } from "./content-hashes.js";
-import { type Conversion, hashAndClose } from "./conversion.js";
+import { type ContentHashes, totalOf } from "./content-hashes.ts";
+import { type Conversion, hashAndClose } from "./conversion.ts";
 import {
   type DiskSpace,
   isShort,
@@ -9,10 +9,10 @@ import {
   type SpaceDemand,
   spaceByDisk,
   tooLittleDisk,
-} from "./disk-space.js";
-import { refuseAboveQuota } from "./estimate.js";
-import { DISK_EXTRA_BYTES, DISK_FACTOR, ESTIMATE_MARGIN } from "./limits.js";
-import { RecordSample } from "./sample.js";
+} from "./disk-space.ts";
+import { refuseAboveQuota } from "./estimate.ts";
+import { DISK_EXTRA_BYTES, DISK_FACTOR, ESTIMATE_MARGIN } from "./limits.ts";
+import { RecordSample } from "./sample.ts";
 
 /** Its `DiskSpace` is that of the new store's disk. */
 export interface ConversionPlan extends DiskSpace {

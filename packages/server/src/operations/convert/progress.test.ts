@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { ConversionProgress, describeStatus } from "./progress.js";
+import { ConversionProgress, describeStatus } from "./progress.ts";
 
 test("a status comes every few seconds, also while nothing moves, until the end", async () => {
   const clock = new SimulatedClock();

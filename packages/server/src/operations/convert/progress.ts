@@ -1,6 +1,6 @@
 import { type Clock, humanBytes, type Timer } from "@kvorum/base";
 import { ProgressBar, type Terminal, timeLeftText } from "@kvorum/base/progress";
-import { COPY_TO_READ_TIME, RATE_WINDOW_MS_MIN, STATUS_INTERVAL_MS } from "./limits.js";
+import { COPY_TO_READ_TIME, RATE_WINDOW_MS_MIN, STATUS_INTERVAL_MS } from "./limits.ts";
 
 /** Each step passes over the whole store once, in this order. */
 export type ConversionStep = "reading" | "copying" | "verifying";

@@ -1,5 +1,5 @@
 import type { Bucket, PackedRecords, ScanBatch } from "@kvorum/backends";
-import { SAMPLE_BYTES_MAX, SAMPLE_RUN_BYTES, SAMPLE_RUNS_MIN } from "./limits.js";
+import { SAMPLE_BYTES_MAX, SAMPLE_RUN_BYTES, SAMPLE_RUNS_MIN } from "./limits.ts";
 
 /** Consecutive records of one bucket, in memory of their own. */
 export interface SampledRun extends ScanBatch {

@@ -2,19 +2,19 @@
 import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex } from "@kvorum/base";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { decodeEntry } from "../../data-dir/decode-entry.js";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { decodeEntry } from "../../data-dir/decode-entry.ts";
 import {
   PREPARE_NEXT_AT_FILL,
   READ_CHUNK_BYTES,
   SEGMENT_BYTES,
   ZERO_AT_START_BYTES,
-} from "../../data-dir/limits.js";
-import { listSegments } from "../../data-dir/wal/read-wal.js";
-import { RecordType, type WalRecord } from "../../data-dir/wal/records.js";
-import { scanSegments } from "../../data-dir/wal/scan.js";
-import type { SpaceDemand } from "./disk-space.js";
-import { REPLAY_FACTOR, START_EXTRA_BYTES } from "./limits.js";
+} from "../../data-dir/limits.ts";
+import { listSegments } from "../../data-dir/wal/read-wal.ts";
+import { RecordType, type WalRecord } from "../../data-dir/wal/records.ts";
+import { scanSegments } from "../../data-dir/wal/scan.ts";
+import type { SpaceDemand } from "./disk-space.ts";
+import { REPLAY_FACTOR, START_EXTRA_BYTES } from "./limits.ts";
 
 /** A stopped member whose directory is locked. */
 export interface StoppedMember {

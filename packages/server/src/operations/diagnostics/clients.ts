@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
 import type { Metadata, Peer } from "@kvorum/grpc";
-import { tokenOf } from "../../api/rpc/call/identities.js";
-import { commonNameOf } from "../../shared/tls/common-name.js";
-import type { AuthStore } from "../../state-machine/auth/auth-store.js";
-import type { Waiter } from "../../state-machine/auth/tokens/tokens.js";
-import type { Row } from "./traffic/top-table.js";
+import { tokenOf } from "../../api/rpc/call/identities.ts";
+import { commonNameOf } from "../../shared/tls/common-name.ts";
+import type { AuthStore } from "../../state-machine/auth/auth-store.ts";
+import type { Waiter } from "../../state-machine/auth/tokens/tokens.ts";
+import type { Row } from "./traffic/top-table.ts";
 
 /** The client of one connection. */
 export interface Client {

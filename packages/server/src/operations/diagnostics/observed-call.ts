@@ -1,17 +1,17 @@
 import type { ApiError, etcdserverpb, RawResponse } from "@kvorum/api";
 import { type Clock, lastingCopy } from "@kvorum/base";
 import { Status, type StatusCode } from "@kvorum/grpc";
-import type { CallRecord, HookedCall, Watchers } from "../../api/rpc/call/call-hook.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { AppliedResponse } from "../../state-machine/apply/applied-response.js";
-import type { Waiter } from "../../state-machine/auth/tokens/tokens.js";
-import type { AuditedCall, AuditLog, Outcome } from "./audit/audit-log.js";
-import type { Client, Clients } from "./clients.js";
-import { isRead, type ObservedMethod } from "./observed-method.js";
-import { NO_STATS, type RequestStats, requestStats } from "./request-stats.js";
-import type { CallSpan, CallTracer } from "./tracing/call-tracer.js";
-import type { Row } from "./traffic/top-table.js";
-import type { CountedCall, Traffic } from "./traffic/traffic.js";
+import type { CallRecord, HookedCall, Watchers } from "../../api/rpc/call/call-hook.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { AppliedResponse } from "../../state-machine/apply/applied-response.ts";
+import type { Waiter } from "../../state-machine/auth/tokens/tokens.ts";
+import type { AuditedCall, AuditLog, Outcome } from "./audit/audit-log.ts";
+import type { Client, Clients } from "./clients.ts";
+import { isRead, type ObservedMethod } from "./observed-method.ts";
+import { NO_STATS, type RequestStats, requestStats } from "./request-stats.ts";
+import type { CallSpan, CallTracer } from "./tracing/call-tracer.ts";
+import type { Row } from "./traffic/top-table.ts";
+import type { CountedCall, Traffic } from "./traffic/traffic.ts";
 
 /** Where the events of calls go. */
 export interface Observers {

@@ -1,5 +1,5 @@
 import { decodeMessage, decodeTxnRequest, etcdserverpb, WireError } from "@kvorum/api";
-import { isReadOnlyTxn } from "../../api/rpc/kv/txn-validation.js";
+import { isReadOnlyTxn } from "../../api/rpc/kv/txn-validation.ts";
 
 /** What the observers know about a method. */
 export interface ObservedMethod {

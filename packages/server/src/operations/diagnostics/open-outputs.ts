@@ -1,12 +1,12 @@
 import { nodeClock as clock } from "@kvorum/base/node";
-import type { DiagnosticsConfig, TracingConfig } from "../../shared/config/config.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { Metrics } from "../../shared/observe/metrics.js";
-import { AuditLog } from "./audit/audit-log.js";
-import { AuditQueue } from "./audit/audit-queue.js";
-import { AuditThread } from "./audit/audit-thread.js";
-import type { RequestOutputs } from "./request-observer.js";
-import type { CallTracer } from "./tracing/call-tracer.js";
+import type { DiagnosticsConfig, TracingConfig } from "../../shared/config/config.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { Metrics } from "../../shared/observe/metrics.ts";
+import { AuditLog } from "./audit/audit-log.ts";
+import { AuditQueue } from "./audit/audit-queue.ts";
+import { AuditThread } from "./audit/audit-thread.ts";
+import type { RequestOutputs } from "./request-observer.ts";
+import type { CallTracer } from "./tracing/call-tracer.ts";
 
 /** Opens the audit log and the tracer, if their flags are set. @throws Error with the remedy */
 export async function openRequestOutputs(
@@ -35,7 +35,7 @@ export async function openRequestOutputs(
 
 /** The SDK is loaded only here. It opens no connection before its first export. */
 async function openTracer(config: TracingConfig, logger: Logger): Promise<CallTracer> {
-  const { OtlpTracer } = await import("./tracing/otlp-tracer.js");
+  const { OtlpTracer } = await import("./tracing/otlp-tracer.ts");
   const tracer = new OtlpTracer(config, logger);
   logger.info("distributed tracing setup enabled");
   return tracer;

@@ -1,9 +1,9 @@
 import { apiError } from "@kvorum/api";
 import { bytesToLatin1, latin1ToBytes, prefixEnd } from "@kvorum/base";
 import type { KeyRange } from "@kvorum/mvcc";
-import { refuse } from "../../state-machine/auth/auth-applier.js";
-import type { AuthInfo } from "../../state-machine/auth/auth-info.js";
-import type { AuthStore } from "../../state-machine/auth/auth-store.js";
+import { refuse } from "../../state-machine/auth/auth-applier.ts";
+import type { AuthInfo } from "../../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../../state-machine/auth/auth-store.ts";
 
 /**
  * The keys under a prefix that `who` may read, in order. `partial` depends only on permissions, so

@@ -1,14 +1,14 @@
 import type { Clock } from "@kvorum/base";
 import type { UnaryCall } from "@kvorum/grpc";
-import type { CallHook, CallRecord, MethodHook } from "../../api/rpc/call/call-hook.js";
-import type { LeaseExpiry } from "../../replication/lease/lease-expirer.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { AuditLog } from "./audit/audit-log.js";
-import { Clients, type TokenNames } from "./clients.js";
-import { ObservedCall, type Observers } from "./observed-call.js";
-import { isWrite, methodName, observedMethod } from "./observed-method.js";
-import type { CallTracer } from "./tracing/call-tracer.js";
-import { Traffic } from "./traffic/traffic.js";
+import type { CallHook, CallRecord, MethodHook } from "../../api/rpc/call/call-hook.ts";
+import type { LeaseExpiry } from "../../replication/lease/lease-expirer.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { AuditLog } from "./audit/audit-log.ts";
+import { Clients, type TokenNames } from "./clients.ts";
+import { ObservedCall, type Observers } from "./observed-call.ts";
+import { isWrite, methodName, observedMethod } from "./observed-method.ts";
+import type { CallTracer } from "./tracing/call-tracer.ts";
+import { Traffic } from "./traffic/traffic.ts";
 
 export interface RequestObserverOptions {
   readonly auth: TokenNames;

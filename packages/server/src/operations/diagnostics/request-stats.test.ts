@@ -1,7 +1,7 @@
 import { etcdserverpb as pb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { encoded, observed, rangeOf } from "./testing/observed.js";
+import { encoded, observed, rangeOf } from "./testing/observed.ts";
 
 const key = Buffer.from("k\xff", "latin1");
 const value = Buffer.from("secret");

@@ -1,11 +1,11 @@
 import { v3lockpb } from "@kvorum/api";
 import { asBuffer, utf8 } from "@kvorum/base";
 import { type Metadata, Status, type StatusCode } from "@kvorum/grpc";
-import { peerOf } from "../../api/gateway/json-gateway.js";
-import type { CallHook } from "../../api/rpc/call/call-hook.js";
-import type { Caller } from "../../api/rpc/concurrency/local-client.js";
-import type { V2Access, V2Call } from "../../api/v2/access.js";
-import type { Exchange } from "../../api/v2/exchange.js";
+import { peerOf } from "../../api/gateway/json-gateway.ts";
+import type { CallHook } from "../../api/rpc/call/call-hook.ts";
+import type { Caller } from "../../api/rpc/concurrency/local-client.ts";
+import type { V2Access, V2Call } from "../../api/v2/access.ts";
+import type { Exchange } from "../../api/v2/exchange.ts";
 
 /** The v2 API has no tokens. */
 export const NO_METADATA: Metadata = { get: () => undefined, getAll: () => [] };

@@ -1,5 +1,5 @@
 import type { BackendStat, DefragmentProgress } from "@kvorum/backends";
-import { type StoppedStoreLocation, withStoppedMember } from "./stopped-store.js";
+import { type StoppedStoreLocation, withStoppedMember } from "./stopped-store.ts";
 
 export interface DefragmentDataDirOptions extends StoppedStoreLocation {
   /** The store is open and about to be defragmented. */

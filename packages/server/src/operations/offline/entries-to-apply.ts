@@ -1,9 +1,9 @@
 import type { FileSystem, LogIndex } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import { keepTail } from "../../boot/keep-tail.js";
-import type { SummarizedWal } from "../../data-dir/judge/wal-summary.js";
-import { EntryReader } from "../../data-dir/wal/entry-reader.js";
-import { replayLimits } from "./limits.js";
+import { keepTail } from "../../boot/keep-tail.ts";
+import type { SummarizedWal } from "../../data-dir/judge/wal-summary.ts";
+import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
+import { replayLimits } from "./limits.ts";
 
 /**
  * Yields the entries after the index `after`, with their data: first the committed ones, and then

@@ -1,13 +1,13 @@
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { withoutRemedy } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
-import { acceptCommand } from "../../data-dir/accept-command.js";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { refusePendingJump } from "../../data-dir/revision-jump.js";
-import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import { type ReplayedStore, type ReplayOptions, withReplayedStore } from "./replayed-store.js";
+import { acceptCommand } from "../../data-dir/accept-command.ts";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { refusePendingJump } from "../../data-dir/revision-jump.ts";
+import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { isCorruption } from "../../state-machine/store/is-corruption.ts";
+import { type ReplayedStore, type ReplayOptions, withReplayedStore } from "./replayed-store.ts";
 
 export interface ExportOptions extends ReplayOptions {
   /** Consumes the snapshot file. Whatever it has not read when it settles is discarded. */

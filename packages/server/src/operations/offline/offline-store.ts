@@ -8,31 +8,31 @@ import type { EntryEffect, Manifest, Replica } from "@kvorum/backup";
 import { assert, type Clock, type FileSystem, type LogIndex, type Term, turn } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
 import { decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
-import { originOf } from "../../boot/open-history.js";
-import type { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { encodeHistory, type Origin } from "../../data-dir/history/history.js";
+import { originOf } from "../../boot/open-history.ts";
+import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
+import { encodeHistory, type Origin } from "../../data-dir/history/history.ts";
 import {
   type Position,
   readPosition,
   writeConfState,
   writePosition,
   writeStorageVersion,
-} from "../../data-dir/position.js";
-import type { SnapMembership } from "../../data-dir/snap-files/membership-json.js";
-import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.js";
-import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.js";
-import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { changeMembers } from "../../replication/membership/change-members.js";
-import { isStorageVersion } from "../../replication/membership/version-monitor.js";
-import { Cluster } from "../../shared/cluster/cluster.js";
-import { configLimits } from "../../shared/config/limits.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { createServerHistograms } from "../../shared/observe/server-histograms.js";
-import { Applier, isRefusal } from "../../state-machine/apply/applier.js";
-import { Quota } from "../../state-machine/quota.js";
-import { type OpenedStore, openStore } from "../../state-machine/store/open-store.js";
-import type { StoreSettings } from "../../state-machine/store/store-settings.js";
-import { replayLimits } from "./limits.js";
+} from "../../data-dir/position.ts";
+import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
+import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
+import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
+import { changeMembers } from "../../replication/membership/change-members.ts";
+import { isStorageVersion } from "../../replication/membership/version-monitor.ts";
+import { Cluster } from "../../shared/cluster/cluster.ts";
+import { configLimits } from "../../shared/config/limits.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { createServerHistograms } from "../../shared/observe/server-histograms.ts";
+import { Applier, isRefusal } from "../../state-machine/apply/applier.ts";
+import { Quota } from "../../state-machine/quota.ts";
+import { type OpenedStore, openStore } from "../../state-machine/store/open-store.ts";
+import type { StoreSettings } from "../../state-machine/store/store-settings.ts";
+import { replayLimits } from "./limits.ts";
 
 export interface OfflineStoreOptions {
   readonly engine: Engine;

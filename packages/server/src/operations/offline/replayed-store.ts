@@ -7,25 +7,25 @@ import { createMemoryEngine } from "@kvorum/backends";
 import { recordStream } from "@kvorum/backends/recordstream";
 import type { Clock, LogIndex } from "@kvorum/base";
 import { verifiedView } from "@kvorum/mvcc";
-import { historyOf } from "../../boot/open-history.js";
-import { readStore, summarizeStore } from "../../boot/read-store.js";
-import { removeTemporary } from "../../boot/remove-leftovers.js";
-import { SNAP_FILES } from "../../data-dir/data-dir-paths.js";
-import { type Case, judge } from "../../data-dir/judge/judge.js";
-import { type SummarizedWal, summarizeWal } from "../../data-dir/judge/wal-summary.js";
-import { readPosition } from "../../data-dir/position.js";
-import { readReceivedMarks } from "../../data-dir/received-marks.js";
-import { StagedStore } from "../../data-dir/staged-store.js";
-import type { StorageError } from "../../data-dir/storage-error.js";
+import { historyOf } from "../../boot/open-history.ts";
+import { readStore, summarizeStore } from "../../boot/read-store.ts";
+import { removeTemporary } from "../../boot/remove-leftovers.ts";
+import { SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
+import { type Case, judge } from "../../data-dir/judge/judge.ts";
+import { type SummarizedWal, summarizeWal } from "../../data-dir/judge/wal-summary.ts";
+import { readPosition } from "../../data-dir/position.ts";
+import { readReceivedMarks } from "../../data-dir/received-marks.ts";
+import { StagedStore } from "../../data-dir/staged-store.ts";
+import type { StorageError } from "../../data-dir/storage-error.ts";
 import {
   type BuiltStore,
   buildFromReceived,
   type InstallContext,
-} from "../../state-machine/store/install-snapshot.js";
-import { entriesToApply } from "./entries-to-apply.js";
-import { replayLimits } from "./limits.js";
-import { OfflineStore } from "./offline-store.js";
-import { type StoppedStoreLocation, withStoppedMember } from "./stopped-store.js";
+} from "../../state-machine/store/install-snapshot.ts";
+import { entriesToApply } from "./entries-to-apply.ts";
+import { replayLimits } from "./limits.ts";
+import { OfflineStore } from "./offline-store.ts";
+import { type StoppedStoreLocation, withStoppedMember } from "./stopped-store.ts";
 
 export interface ReplayOptions extends StoppedStoreLocation {
   readonly clock: Clock;

@@ -1,8 +1,8 @@
 import type { DirectoryLock, Engine } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
-import { engineOf, openDataDir } from "../../data-dir/data-dir.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
+import { engineOf, openDataDir } from "../../data-dir/data-dir.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
 
 /** Where a tool finds the store of a member that does not run. */
 export interface StoppedStoreLocation {

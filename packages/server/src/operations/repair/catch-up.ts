@@ -5,19 +5,19 @@
 // or exceed its quota and raise NOSPACE for the whole cluster.
 import { type Backend, BackendError } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
-import { historyOf } from "../../boot/open-history.js";
-import type { Position } from "../../data-dir/position.js";
-import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
-import { EntryReader } from "../../data-dir/wal/entry-reader.js";
-import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
-import { Quota } from "../../state-machine/quota.js";
-import type { BuiltStore } from "../../state-machine/store/install-snapshot.js";
-import { replayLimits } from "../offline/limits.js";
-import { OfflineStore } from "../offline/offline-store.js";
-import { otherHistory } from "./placement.js";
-import { describeContradiction } from "./refute-store.js";
-import type { NewStore, RepairContext } from "./sources/source.js";
+import { historyOf } from "../../boot/open-history.ts";
+import type { Position } from "../../data-dir/position.ts";
+import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.ts";
+import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";
+import { Quota } from "../../state-machine/quota.ts";
+import type { BuiltStore } from "../../state-machine/store/install-snapshot.ts";
+import { replayLimits } from "../offline/limits.ts";
+import { OfflineStore } from "../offline/offline-store.ts";
+import { otherHistory } from "./placement.ts";
+import { describeContradiction } from "./refute-store.ts";
+import type { NewStore, RepairContext } from "./sources/source.ts";
 
 interface Replay {
   /** Where the store is. */

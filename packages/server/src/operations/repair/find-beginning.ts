@@ -8,23 +8,23 @@ import type { Bucket, View } from "@kvorum/backends";
 import { recordStream } from "@kvorum/backends/recordstream";
 import { hexId, utf8 } from "@kvorum/base";
 import { decodeConfChange } from "@kvorum/raft";
-import { removeTemporary } from "../../boot/remove-leftovers.js";
-import { SNAP_FILES } from "../../data-dir/data-dir-paths.js";
+import { removeTemporary } from "../../boot/remove-leftovers.ts";
+import { SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
 import {
   EMPTY_ORIGIN,
   encodeHistory,
   HistoryBuilder,
   type Origin,
-} from "../../data-dir/history/history.js";
-import { summarizeWal } from "../../data-dir/judge/wal-summary.js";
-import { writePosition } from "../../data-dir/position.js";
-import { bumpPuts } from "../../data-dir/snapshot/restore-snapshot.js";
-import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import { replayLimits } from "../offline/limits.js";
-import { OfflineStore } from "../offline/offline-store.js";
-import type { UnprovenStore } from "./refute-store.js";
-import type { SourceContext } from "./sources/source.js";
+} from "../../data-dir/history/history.ts";
+import { summarizeWal } from "../../data-dir/judge/wal-summary.ts";
+import { writePosition } from "../../data-dir/position.ts";
+import { bumpPuts } from "../../data-dir/snapshot/restore-snapshot.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import { isCorruption } from "../../state-machine/store/is-corruption.ts";
+import { replayLimits } from "../offline/limits.ts";
+import { OfflineStore } from "../offline/offline-store.ts";
+import type { UnprovenStore } from "./refute-store.ts";
+import type { SourceContext } from "./sources/source.ts";
 
 /** What turns a snapshot into the first store of the member's history. */
 export interface Beginning {

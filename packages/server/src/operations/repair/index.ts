@@ -1,3 +1,3 @@
-export { type RepairReport, repairDataDir } from "./repair-data-dir.js";
-export { planFromSnapshot } from "./sources/snapshot-source.js";
-export type { Plan, PlanContext, SourceContext } from "./sources/source.js";
+export { type RepairReport, repairDataDir } from "./repair-data-dir.ts";
+export { planFromSnapshot } from "./sources/snapshot-source.ts";
+export type { Plan, PlanContext, SourceContext } from "./sources/source.ts";

@@ -7,26 +7,26 @@ import {
   EntryType,
   type HardState,
 } from "@kvorum/raft";
-import { type DataDirPaths, isWalApart } from "../../data-dir/data-dir-paths.js";
-import { type History, readStoredHistory } from "../../data-dir/history/history.js";
-import { EMPTY_STORE, judge } from "../../data-dir/judge/judge.js";
+import { type DataDirPaths, isWalApart } from "../../data-dir/data-dir-paths.ts";
+import { type History, readStoredHistory } from "../../data-dir/history/history.ts";
+import { EMPTY_STORE, judge } from "../../data-dir/judge/judge.ts";
 import {
   type SummarizedWal,
   summarizeWal,
   type WalLocation,
   type WalSummary,
-} from "../../data-dir/judge/wal-summary.js";
-import { readPosition } from "../../data-dir/position.js";
+} from "../../data-dir/judge/wal-summary.ts";
+import { readPosition } from "../../data-dir/position.ts";
 import {
   decodeMembership,
   type SnapMembership,
-} from "../../data-dir/snap-files/membership-json.js";
-import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { EntryReader, WantedEntries } from "../../data-dir/wal/entry-reader.js";
-import { readOutline, type WalOutline } from "../../data-dir/wal/read-wal.js";
-import { FOUNDING_TERM, type WalSnapshot } from "../../data-dir/wal/records.js";
-import { memberFromJson } from "../../shared/cluster/cluster-member.js";
+} from "../../data-dir/snap-files/membership-json.ts";
+import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { EntryReader, WantedEntries } from "../../data-dir/wal/entry-reader.ts";
+import { readOutline, type WalOutline } from "../../data-dir/wal/read-wal.ts";
+import { FOUNDING_TERM, type WalSnapshot } from "../../data-dir/wal/records.ts";
+import { memberFromJson } from "../../shared/cluster/cluster-member.ts";
 
 export interface WalMember {
   readonly isVoter: boolean;

@@ -1,13 +1,13 @@
 import { BackendError } from "@kvorum/backends";
 import { REPLACE_MEMBER, SALVAGE_MEMBER } from "@kvorum/base";
-import { readPosition } from "../../data-dir/position.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { filesOfStore } from "../../data-dir/unnamed-stores.js";
-import { secureLog } from "../../data-dir/wal/secure-log.js";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import { MemberWal } from "./member-wal.js";
-import { RepairError } from "./repair-error.js";
+import { readPosition } from "../../data-dir/position.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { filesOfStore } from "../../data-dir/unnamed-stores.ts";
+import { secureLog } from "../../data-dir/wal/secure-log.ts";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
+import { isCorruption } from "../../state-machine/store/is-corruption.ts";
+import { MemberWal } from "./member-wal.ts";
+import { RepairError } from "./repair-error.ts";
 
 /**
  * Locks and reads the WAL of a member that is to be repaired.

@@ -1,11 +1,11 @@
 import { hexId, type LogIndex, type Term } from "@kvorum/base";
-import { compareHistories } from "../../data-dir/history/compare-histories.js";
-import type { History } from "../../data-dir/history/history.js";
-import type { SnapMembership } from "../../data-dir/snap-files/membership-json.js";
-import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import { hasPublished } from "../../shared/cluster/cluster-member.js";
-import type { MemberWal } from "./member-wal.js";
-import { RepairError } from "./repair-error.js";
+import { compareHistories } from "../../data-dir/history/compare-histories.ts";
+import type { History } from "../../data-dir/history/history.ts";
+import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import { hasPublished } from "../../shared/cluster/cluster-member.ts";
+import type { MemberWal } from "./member-wal.ts";
+import { RepairError } from "./repair-error.ts";
 
 /** A store's position: the last entry that it has applied, and the members after that entry. */
 export interface StoreHead extends SnapMembership {

@@ -1,10 +1,10 @@
 import { BackendError } from "@kvorum/backends";
 import { type FileSystem, pause, withoutRemedy } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { filesOfStore } from "../../data-dir/unnamed-stores.js";
-import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import { repairLimits } from "./limits.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { filesOfStore } from "../../data-dir/unnamed-stores.ts";
+import { isCorruption } from "../../state-machine/store/is-corruption.ts";
+import { repairLimits } from "./limits.ts";
 
 /**
  * Throws the failure of `open`. But if that blames the store, `open` is called again, and the error

@@ -4,10 +4,10 @@ import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { encodeKeyValue, encodeRevisionKey } from "@kvorum/mvcc";
 import { EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { Wal } from "../../data-dir/wal/wal.js";
-import { MemberWal } from "./member-wal.js";
-import { readUnproven, refuteStore } from "./refute-store.js";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { Wal } from "../../data-dir/wal/wal.ts";
+import { MemberWal } from "./member-wal.ts";
+import { readUnproven, refuteStore } from "./refute-store.ts";
 
 /** Term 2 has begun at entry 1 and revision 1. Its entries are empty, and 3 is not committed. */
 async function refute(position: { index: number; term: number }, key: string) {

@@ -13,16 +13,16 @@ import {
   SCHEDULED_COMPACT_KEY,
 } from "@kvorum/mvcc";
 import { EntryType } from "@kvorum/raft";
-import { compareHistories } from "../../data-dir/history/compare-histories.js";
-import { type History, HistoryBuilder } from "../../data-dir/history/history.js";
-import type { WalLocation } from "../../data-dir/judge/wal-summary.js";
-import type { Position } from "../../data-dir/position.js";
-import { EntryReader } from "../../data-dir/wal/entry-reader.js";
-import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import { putsOf } from "../../state-machine/apply/written-keys.js";
-import { replayLimits } from "../offline/limits.js";
-import type { MemberWal } from "./member-wal.js";
-import type { KnownRevision, SourceContext } from "./sources/source.js";
+import { compareHistories } from "../../data-dir/history/compare-histories.ts";
+import { type History, HistoryBuilder } from "../../data-dir/history/history.ts";
+import type { WalLocation } from "../../data-dir/judge/wal-summary.ts";
+import type { Position } from "../../data-dir/position.ts";
+import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import { putsOf } from "../../state-machine/apply/written-keys.ts";
+import { replayLimits } from "../offline/limits.ts";
+import type { MemberWal } from "./member-wal.ts";
+import type { KnownRevision, SourceContext } from "./sources/source.ts";
 
 export interface UnprovenStore extends Pick<View, "scan"> {
   /** The store's current revision. */

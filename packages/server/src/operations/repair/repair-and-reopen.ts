@@ -3,25 +3,25 @@
 // sees it as down.
 
 import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { openMemberDataDir } from "../../boot/open-disk.js";
-import type { DataDir } from "../../data-dir/data-dir.js";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { listOldStores } from "../../data-dir/old-stores.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { DonationInbox } from "../../replication/peer/http/handlers/repair-handlers.js";
-import { installContext } from "../../state-machine/store/install-snapshot.js";
-import { repairLimits } from "./limits.js";
-import { openWalForRepair } from "./open-wal.js";
-import { readRepairs } from "./past-repairs.js";
-import { blamesStore, mayBeUnmounted, needsPeer, reopenToConfirm } from "./proven-damage.js";
-import { RepairError } from "./repair-error.js";
-import { findRepairLoop } from "./repair-limit.js";
-import { beginRepair, isSameRepair, switchStore } from "./replace-store.js";
-import { fetchStore } from "./sources/fetch-store.js";
-import { findMarkedStore, ownWal } from "./sources/local-sources.js";
-import { PeerSource } from "./sources/peer-source.js";
-import type { RepairContext, RepairSource } from "./sources/source.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { openMemberDataDir } from "../../boot/open-disk.ts";
+import type { DataDir } from "../../data-dir/data-dir.ts";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { listOldStores } from "../../data-dir/old-stores.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { DonationInbox } from "../../replication/peer/http/handlers/repair-handlers.ts";
+import { installContext } from "../../state-machine/store/install-snapshot.ts";
+import { repairLimits } from "./limits.ts";
+import { openWalForRepair } from "./open-wal.ts";
+import { readRepairs } from "./past-repairs.ts";
+import { blamesStore, mayBeUnmounted, needsPeer, reopenToConfirm } from "./proven-damage.ts";
+import { RepairError } from "./repair-error.ts";
+import { findRepairLoop } from "./repair-limit.ts";
+import { beginRepair, isSameRepair, switchStore } from "./replace-store.ts";
+import { fetchStore } from "./sources/fetch-store.ts";
+import { findMarkedStore, ownWal } from "./sources/local-sources.ts";
+import { PeerSource } from "./sources/peer-source.ts";
+import type { RepairContext, RepairSource } from "./sources/source.ts";
 
 /** What the program that hosts a member supplies for a repair. */
 export interface RepairHost {

@@ -1,16 +1,16 @@
 import type { Engine } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { openMemberDataDir } from "../../boot/open-disk.js";
-import { readCorruptionNote } from "../../data-dir/corruption-note.js";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { hasWal } from "../../data-dir/wal/read-wal.js";
-import type { MemberWal } from "./member-wal.js";
-import { openWalForRepair } from "./open-wal.js";
-import { RepairError } from "./repair-error.js";
-import { beginRepair, switchStore } from "./replace-store.js";
-import { ownWal } from "./sources/local-sources.js";
-import type { Plan, PlanContext, RepairContext, SourceContext } from "./sources/source.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { openMemberDataDir } from "../../boot/open-disk.ts";
+import { readCorruptionNote } from "../../data-dir/corruption-note.ts";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { hasWal } from "../../data-dir/wal/read-wal.ts";
+import type { MemberWal } from "./member-wal.ts";
+import { openWalForRepair } from "./open-wal.ts";
+import { RepairError } from "./repair-error.ts";
+import { beginRepair, switchStore } from "./replace-store.ts";
+import { ownWal } from "./sources/local-sources.ts";
+import type { Plan, PlanContext, RepairContext, SourceContext } from "./sources/source.ts";
 
 export interface RepairDataDirOptions
   extends Pick<MemberOptions, "fs" | "clock" | "dataDir" | "walDir" | "lockDirectory" | "signal">,

@@ -1,5 +1,5 @@
-import { repairLimits } from "./limits.js";
-import { type PastRepair, pastRepairsPath } from "./past-repairs.js";
+import { repairLimits } from "./limits.ts";
+import { type PastRepair, pastRepairsPath } from "./past-repairs.ts";
 
 /**
  * Returns why the member must not repair its store again at startup; undefined if it may. A repair

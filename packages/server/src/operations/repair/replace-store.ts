@@ -23,20 +23,20 @@ import {
   readCorruptionNote,
   removeCorruptionNote,
   writeCorruptionNote,
-} from "../../data-dir/corruption-note.js";
-import { readStoredHistory } from "../../data-dir/history/history.js";
-import { keepOldStore, listOldStores, oldStorePath } from "../../data-dir/old-stores.js";
-import { removeStore } from "../../data-dir/remove-store.js";
-import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
-import { StagedStore } from "../../data-dir/staged-store.js";
-import { findLeftovers } from "../../data-dir/unnamed-stores.js";
-import { Wal } from "../../data-dir/wal/wal.js";
-import { confStateOf } from "../../replication/consensus/open-raft-node.js";
-import { removeReceived } from "../../state-machine/store/install-snapshot.js";
-import { catchUp, catchUpTarget } from "./catch-up.js";
-import { readRepairs, writeRepairs } from "./past-repairs.js";
-import { provesHistory } from "./placement.js";
-import type { NewStore, RepairContext } from "./sources/source.js";
+} from "../../data-dir/corruption-note.ts";
+import { readStoredHistory } from "../../data-dir/history/history.ts";
+import { keepOldStore, listOldStores, oldStorePath } from "../../data-dir/old-stores.ts";
+import { removeStore } from "../../data-dir/remove-store.ts";
+import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
+import { StagedStore } from "../../data-dir/staged-store.ts";
+import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import { Wal } from "../../data-dir/wal/wal.ts";
+import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
+import { removeReceived } from "../../state-machine/store/install-snapshot.ts";
+import { catchUp, catchUpTarget } from "./catch-up.ts";
+import { readRepairs, writeRepairs } from "./past-repairs.ts";
+import { provesHistory } from "./placement.ts";
+import type { NewStore, RepairContext } from "./sources/source.ts";
 
 /**
  * Makes sure that there is a corruption note. Its time identifies the repair across restarts.

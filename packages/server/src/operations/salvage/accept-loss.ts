@@ -1,16 +1,16 @@
 import { asBuffer } from "@kvorum/base";
-import { hasReceived } from "../../data-dir/received-marks.js";
-import { StagedStore } from "../../data-dir/staged-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { type ClusterMember, memberFromJson } from "../../shared/cluster/cluster-member.js";
-import { clusterId, memberId } from "../../shared/cluster/ids.js";
-import { beginRepair } from "../repair/replace-store.js";
-import { withNewHistory } from "./begin-history.js";
-import type { CompletedStore } from "./complete-store.js";
-import { storeFrom } from "./content.js";
-import { SALVAGE_REASON, type Salvage } from "./salvage.js";
-import { readSalvageLog, type SalvageLog } from "./salvage-log.js";
-import { switchHistory } from "./switch-history.js";
+import { hasReceived } from "../../data-dir/received-marks.ts";
+import { StagedStore } from "../../data-dir/staged-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { type ClusterMember, memberFromJson } from "../../shared/cluster/cluster-member.ts";
+import { clusterId, memberId } from "../../shared/cluster/ids.ts";
+import { beginRepair } from "../repair/replace-store.ts";
+import { withNewHistory } from "./begin-history.ts";
+import type { CompletedStore } from "./complete-store.ts";
+import { storeFrom } from "./content.ts";
+import { SALVAGE_REASON, type Salvage } from "./salvage.ts";
+import { readSalvageLog, type SalvageLog } from "./salvage-log.ts";
+import { switchHistory } from "./switch-history.ts";
 
 /**
  * The peer URL of a member whose own is lost. Source: the default of --initial-advertise-peer-urls.

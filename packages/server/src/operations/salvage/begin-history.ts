@@ -9,24 +9,24 @@ import type { Backend, Bucket, Remnant, View } from "@kvorum/backends";
 import { recordStream } from "@kvorum/backends/recordstream";
 import { bigintToBytes, bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
-import { removeTemporary } from "../../boot/remove-leftovers.js";
-import { SNAP_FILES } from "../../data-dir/data-dir-paths.js";
-import { writePosition } from "../../data-dir/position.js";
-import { jumpAt, lastJumpPut, targetOf } from "../../data-dir/revision-jump.js";
-import type { NewCluster } from "../../data-dir/snapshot/restore-options.js";
-import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.js";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { replayLimits } from "../offline/limits.js";
-import { OfflineStore } from "../offline/offline-store.js";
+import { removeTemporary } from "../../boot/remove-leftovers.ts";
+import { SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
+import { writePosition } from "../../data-dir/position.ts";
+import { jumpAt, lastJumpPut, targetOf } from "../../data-dir/revision-jump.ts";
+import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
+import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.ts";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
+import { replayLimits } from "../offline/limits.ts";
+import { OfflineStore } from "../offline/offline-store.ts";
 import {
   type ClosedAuthentication,
   type Evidence,
   prepareAuthentication,
-} from "./close-authentication.js";
-import { type Content, viewOf } from "./content.js";
-import { followChains, type LostRevisions } from "./lost-revisions.js";
-import type { SalvageLog } from "./salvage-log.js";
-import { type Records, recordsIn, surveyStore } from "./survey.js";
+} from "./close-authentication.ts";
+import { type Content, viewOf } from "./content.ts";
+import { followChains, type LostRevisions } from "./lost-revisions.ts";
+import type { SalvageLog } from "./salvage-log.ts";
+import { type Records, recordsIn, surveyStore } from "./survey.ts";
 
 /** What a salvage gives up, and what it does about that. */
 export interface Losses extends LostRevisions {

@@ -1,5 +1,5 @@
-import type { MemberWal } from "../repair/member-wal.js";
-import type { CompletedStore } from "./complete-store.js";
+import type { MemberWal } from "../repair/member-wal.ts";
+import type { CompletedStore } from "./complete-store.ts";
 
 /**
  * Chooses the store that a new history begins from. The others only fill its holes, so the newest

@@ -6,14 +6,14 @@ import { authpb, decodeProposal } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { bigintToBytes, type Clock, utf8 } from "@kvorum/base";
 import { storedNumber } from "@kvorum/mvcc";
-import { REVISION_BUMP } from "../../data-dir/revision-jump.js";
-import { ROOT } from "../../state-machine/auth/auth-info.js";
-import { bcrypt } from "../../state-machine/auth/bcrypt.js";
-import { authLimits } from "../../state-machine/auth/limits.js";
-import type { CompletedStore } from "./complete-store.js";
-import type { Content } from "./content.js";
-import type { SalvageLog } from "./salvage-log.js";
-import type { Survey } from "./survey.js";
+import { REVISION_BUMP } from "../../data-dir/revision-jump.ts";
+import { ROOT } from "../../state-machine/auth/auth-info.ts";
+import { bcrypt } from "../../state-machine/auth/bcrypt.ts";
+import { authLimits } from "../../state-machine/auth/limits.ts";
+import type { CompletedStore } from "./complete-store.ts";
+import type { Content } from "./content.ts";
+import type { SalvageLog } from "./salvage-log.ts";
+import type { Survey } from "./survey.ts";
 
 export interface ClosedAuthentication {
   /** "assumed": it is on, because it may have been. "unproven": it is off, as far as is known. */

@@ -5,8 +5,8 @@ import type { Remnant } from "@kvorum/backends";
 import { StoreDigest } from "@kvorum/backends/digest";
 import { bytesToLatin1, compareBytes, equalBytes } from "@kvorum/base";
 import { isTombstoneKey, KeyValueReader, revisionKeyMain, revisionKeySub } from "@kvorum/mvcc";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { Survey } from "./survey.js";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { Survey } from "./survey.ts";
 
 export interface CompletedRevisions {
   readonly isWhole: boolean;

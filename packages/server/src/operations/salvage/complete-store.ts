@@ -3,9 +3,9 @@
 import type { Bucket } from "@kvorum/backends";
 import { StoreDigest } from "@kvorum/backends/digest";
 import { latin1ToBytes } from "@kvorum/base";
-import { type CompletedRevisions, completeRevisions } from "./complete-revisions.js";
-import type { Content } from "./content.js";
-import type { Records, Survey } from "./survey.js";
+import { type CompletedRevisions, completeRevisions } from "./complete-revisions.ts";
+import type { Content } from "./content.ts";
+import type { Records, Survey } from "./survey.ts";
 
 export interface CompletedStore
   extends Content,

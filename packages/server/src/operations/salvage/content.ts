@@ -6,9 +6,9 @@ import {
   type ScanBatch,
   type View,
 } from "@kvorum/backends";
-import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.js";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import { type Records, remnantsOf } from "./survey.js";
+import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.ts";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
+import { type Records, remnantsOf } from "./survey.ts";
 
 /** What a salvage puts into a store. */
 export interface Content {

@@ -1,4 +1,4 @@
-export type { Losses } from "./begin-history.js";
-export type { RevisionRange } from "./lost-revisions.js";
-export type { Origins, SalvageReport } from "./salvage.js";
-export { salvageDataDir } from "./salvage-data-dir.js";
+export type { Losses } from "./begin-history.ts";
+export type { RevisionRange } from "./lost-revisions.ts";
+export type { Origins, SalvageReport } from "./salvage.ts";
+export { salvageDataDir } from "./salvage-data-dir.ts";

@@ -1,20 +1,20 @@
 // A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
-import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/corruption-note.js";
-import { checkpointPath } from "../../data-dir/data-dir-paths.js";
-import { secureLog } from "../../data-dir/wal/secure-log.js";
-import { readStoreHead } from "../../replication/consensus/log/complete-snapshot.js";
-import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import type { MemberWal } from "../repair/member-wal.js";
-import { type Placement, placeStore } from "../repair/placement.js";
-import { RepairError } from "../repair/repair-error.js";
-import { beginRepair, buildNewStore, switchStore } from "../repair/replace-store.js";
-import { ownWal } from "../repair/sources/local-sources.js";
-import type { NewStore, RepairSource } from "../repair/sources/source.js";
-import type { CompletedStore } from "./complete-store.js";
-import { storeFrom, viewOf } from "./content.js";
-import { SALVAGE_REASON, type Salvage } from "./salvage.js";
-import type { Survey } from "./survey.js";
+import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/corruption-note.ts";
+import { checkpointPath } from "../../data-dir/data-dir-paths.ts";
+import { secureLog } from "../../data-dir/wal/secure-log.ts";
+import { readStoreHead } from "../../replication/consensus/log/complete-snapshot.ts";
+import { isCorruption } from "../../state-machine/store/is-corruption.ts";
+import type { MemberWal } from "../repair/member-wal.ts";
+import { type Placement, placeStore } from "../repair/placement.ts";
+import { RepairError } from "../repair/repair-error.ts";
+import { beginRepair, buildNewStore, switchStore } from "../repair/replace-store.ts";
+import { ownWal } from "../repair/sources/local-sources.ts";
+import type { NewStore, RepairSource } from "../repair/sources/source.ts";
+import type { CompletedStore } from "./complete-store.ts";
+import { storeFrom, viewOf } from "./content.ts";
+import { SALVAGE_REASON, type Salvage } from "./salvage.ts";
+import type { Survey } from "./survey.ts";
 
 /** Its WAL has lost no entry. */
 type Member = Salvage & { readonly wal: MemberWal };

@@ -8,7 +8,7 @@ import {
   revisionKeyMain,
   revisionKeySub,
 } from "@kvorum/mvcc";
-import type { CompletedStore } from "./complete-store.js";
+import type { CompletedStore } from "./complete-store.ts";
 
 /** Main revisions, both inclusive. `last` is undefined if nothing tells where they end. */
 export interface RevisionRange {

@@ -3,9 +3,9 @@ import { StoreDigest } from "@kvorum/backends/digest";
 import { bigintToBytes, createPrng, type Prng, utf8 } from "@kvorum/base";
 import { encodeKeyValue, encodeRevisionKey } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
-import { completeStore } from "./complete-store.js";
-import { followChains } from "./lost-revisions.js";
-import { type Survey, surveyStore } from "./survey.js";
+import { completeStore } from "./complete-store.ts";
+import { followChains } from "./lost-revisions.ts";
+import { type Survey, surveyStore } from "./survey.ts";
 
 /** Random workloads with compactions, of which stores at random moments lose random records. */
 

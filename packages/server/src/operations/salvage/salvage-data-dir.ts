@@ -7,16 +7,16 @@
 //
 // Nothing shows that a store is complete if it has records of an unproven source. That is a loss.
 
-import { openDataDir } from "../../data-dir/data-dir.js";
-import { memberPath } from "../../data-dir/data-dir-paths.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { MemberWal } from "../repair/member-wal.js";
-import { isSoleVoter } from "../repair/placement.js";
-import { knownRevisions } from "../repair/refute-store.js";
-import { findMarkedStore } from "../repair/sources/local-sources.js";
-import { acceptLoss } from "./accept-loss.js";
-import { chooseBase } from "./choose-base.js";
-import { type CompletedStore, completeStore } from "./complete-store.js";
+import { openDataDir } from "../../data-dir/data-dir.ts";
+import { memberPath } from "../../data-dir/data-dir-paths.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { MemberWal } from "../repair/member-wal.ts";
+import { isSoleVoter } from "../repair/placement.ts";
+import { knownRevisions } from "../repair/refute-store.ts";
+import { findMarkedStore } from "../repair/sources/local-sources.ts";
+import { acceptLoss } from "./accept-loss.ts";
+import { chooseBase } from "./choose-base.ts";
+import { type CompletedStore, completeStore } from "./complete-store.ts";
 import {
   clearSuspicion,
   finishRepair,
@@ -24,12 +24,12 @@ import {
   repairFromWal,
   repairWith,
   sourceOf,
-} from "./keep-history.js";
-import { engineIn, openStores, unreadableStore } from "./open-stores.js";
-import type { Salvage, SalvageOptions } from "./salvage.js";
-import { isWalDamage } from "./salvage-log.js";
-import type { Survey } from "./survey.js";
-import { finishSwitch } from "./switch-history.js";
+} from "./keep-history.ts";
+import { engineIn, openStores, unreadableStore } from "./open-stores.ts";
+import type { Salvage, SalvageOptions } from "./salvage.ts";
+import { isWalDamage } from "./salvage-log.ts";
+import type { Survey } from "./survey.ts";
+import { finishSwitch } from "./switch-history.ts";
 
 /**
  * Salvages a member. After an error or a crash, either the member is unchanged, or the next start

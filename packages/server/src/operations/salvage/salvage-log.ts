@@ -1,10 +1,10 @@
 import { type ClusterId, type LogIndex, type MemberId, withoutRemedy } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
-import { startFor, summarizeWal } from "../../data-dir/judge/wal-summary.js";
-import type { Position } from "../../data-dir/position.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { entriesToApply } from "../offline/entries-to-apply.js";
-import type { Salvage } from "./salvage.js";
+import { startFor, summarizeWal } from "../../data-dir/judge/wal-summary.ts";
+import type { Position } from "../../data-dir/position.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { entriesToApply } from "../offline/entries-to-apply.ts";
+import type { Salvage } from "./salvage.ts";
 
 /** The entries that a WAL has after a store's position. The WAL may have a gap before them. */
 export interface SalvageLog {

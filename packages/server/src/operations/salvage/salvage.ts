@@ -1,9 +1,9 @@
 import type { Clock } from "@kvorum/base";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
-import type { StoppedStoreLocation } from "../offline/stopped-store.js";
-import type { Witnesses } from "../repair/refute-store.js";
-import type { Losses } from "./begin-history.js";
-import type { Survey } from "./survey.js";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
+import type { StoppedStoreLocation } from "../offline/stopped-store.ts";
+import type { Witnesses } from "../repair/refute-store.ts";
+import type { Losses } from "./begin-history.ts";
+import type { Survey } from "./survey.ts";
 
 export interface SalvageOptions extends StoppedStoreLocation {
   readonly clock: Clock;

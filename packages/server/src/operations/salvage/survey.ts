@@ -2,13 +2,13 @@ import { BUCKETS, type Bucket, type Remains, type Remnant, type ScanBatch } from
 import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { decodeMetaRevision, FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "@kvorum/mvcc";
-import { decodeHistory, type History, readStoredHistory } from "../../data-dir/history/history.js";
+import { decodeHistory, type History, readStoredHistory } from "../../data-dir/history/history.ts";
 import {
   type Get,
   type Position,
   readHistoryBytes,
   readPosition,
-} from "../../data-dir/position.js";
+} from "../../data-dir/position.ts";
 
 /**
  * A store that may be corrupt. Its small buckets, which are all but "key", are held in memory as

@@ -3,14 +3,14 @@ import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum
 import { nodeClock } from "@kvorum/base/node";
 import { encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
-import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.js";
-import { bootOptions } from "../../boot/testing/boot-options.js";
-import { writePosition } from "../../data-dir/position.js";
-import { writeDigest } from "../../state-machine/store/testing/write-digest.js";
-import { fileEngine } from "../convert/testing/file-engine.js";
-import { watched } from "../convert/testing/watched.js";
-import { salvageDataDir } from "./salvage-data-dir.js";
-import { recordsIn } from "./survey.js";
+import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
+import { bootOptions } from "../../boot/testing/boot-options.ts";
+import { writePosition } from "../../data-dir/position.ts";
+import { writeDigest } from "../../state-machine/store/testing/write-digest.ts";
+import { fileEngine } from "../convert/testing/file-engine.ts";
+import { watched } from "../convert/testing/watched.ts";
+import { salvageDataDir } from "./salvage-data-dir.ts";
+import { recordsIn } from "./survey.ts";
 
 const POSITION = { index: 200, term: 2 };
 const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };

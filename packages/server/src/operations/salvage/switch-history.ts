@@ -9,22 +9,22 @@
 
 import { basename, join } from "node:path";
 import { type FileSystem, syncNames } from "@kvorum/base";
-import { removeCorruptionNote } from "../../data-dir/corruption-note.js";
+import { removeCorruptionNote } from "../../data-dir/corruption-note.ts";
 import {
   dataDirPaths,
   FILES_OF_HISTORY,
   isWalApart,
   MEMBER_FILES,
   memberPath,
-} from "../../data-dir/data-dir-paths.js";
-import { removeStore } from "../../data-dir/remove-store.js";
-import type { NewCluster } from "../../data-dir/snapshot/restore-options.js";
-import { writeLog } from "../../data-dir/snapshot/restore-snapshot.js";
-import { StagedStore } from "../../data-dir/staged-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import { copySegment } from "../../data-dir/wal/copy-segment.js";
-import { memberFromJson, memberToJson } from "../../shared/cluster/cluster-member.js";
-import type { InstallContext } from "../../state-machine/store/install-snapshot.js";
+} from "../../data-dir/data-dir-paths.ts";
+import { removeStore } from "../../data-dir/remove-store.ts";
+import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
+import { writeLog } from "../../data-dir/snapshot/restore-snapshot.ts";
+import { StagedStore } from "../../data-dir/staged-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import { copySegment } from "../../data-dir/wal/copy-segment.ts";
+import { memberFromJson, memberToJson } from "../../shared/cluster/cluster-member.ts";
+import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
 
 /** The content of member/salvaging. The directories are names within the member's. */
 interface Switch {

@@ -1,7 +1,7 @@
 import { type Clock, messageOf, rethrowInvariant } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import { spaceLimits } from "./limits.js";
-import type { SpaceGauge, SpaceReading } from "./space-gauge.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { spaceLimits } from "./limits.ts";
+import type { SpaceGauge, SpaceReading } from "./space-gauge.ts";
 
 export interface AutoDefragmenterOptions {
   readonly gauge: SpaceGauge;

@@ -1,8 +1,8 @@
 import { type Clock, hexId, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
-import type { PeerClient } from "../../replication/peer/peer-client.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { spaceLimits } from "./limits.js";
+import type { PeerClient } from "../../replication/peer/peer-client.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { spaceLimits } from "./limits.ts";
 
 export interface PeerCapacitiesOptions {
   readonly peers: () => readonly ClusterMember[];

@@ -1,5 +1,5 @@
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { spaceLimits } from "./limits.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { spaceLimits } from "./limits.ts";
 
 export interface SpaceReading {
   /** Infinity without a quota. */

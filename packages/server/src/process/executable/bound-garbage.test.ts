@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { boundGarbage } from "./bound-garbage.js";
+import { boundGarbage } from "./bound-garbage.ts";
 
 test("garbage is collected when the process has most of a small memory", async () => {
   const clock = new SimulatedClock();

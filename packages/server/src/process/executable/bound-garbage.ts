@@ -1,7 +1,7 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import type { Clock } from "@kvorum/base";
-import { residentBytes } from "../../shared/observe/process-metrics.js";
+import { residentBytes } from "../../shared/observe/process-metrics.ts";
 
 /** How often the heap is looked at until it is large. */
 const CHECK_INTERVAL_MS = 2_000;

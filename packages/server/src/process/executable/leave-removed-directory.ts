@@ -2,7 +2,7 @@ import { subscribe } from "node:diagnostics_channel";
 import { realpathSync } from "node:fs";
 import { isAbsolute } from "node:path";
 import { BEFORE_THREAD } from "@kvorum/base/node";
-import type { Config } from "../../shared/config/config.js";
+import type { Config } from "../../shared/config/config.ts";
 
 /**
  * Changes to the root directory if the working directory is removed, as an old release's may be.

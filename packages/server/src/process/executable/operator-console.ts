@@ -1,7 +1,7 @@
 import { withManualPaths } from "@kvorum/base/node";
 import type { Terminal } from "@kvorum/base/progress";
-import type { LogSink } from "../../shared/observe/log-sink.js";
-import { streamSink } from "../../shared/observe/open-sinks.js";
+import type { LogSink } from "../../shared/observe/log-sink.ts";
+import { streamSink } from "../../shared/observe/open-sinks.ts";
 
 /** The server's non-blocking stream does not know the terminal's width. */
 const COLUMNS = 80;

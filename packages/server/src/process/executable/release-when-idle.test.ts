@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { releaseWhenIdle } from "./release-when-idle.js";
+import { releaseWhenIdle } from "./release-when-idle.ts";
 
 const hasGlibc = "glibcVersionRuntime" in (process.report.getReport() as { header: object }).header;
 

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DgramSocket } from "node-unix-socket";
 import { afterAll, expect, test, vi } from "vitest";
-import type { Logger } from "../../shared/observe/logger.js";
-import { openServiceManager } from "./service-manager.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { openServiceManager } from "./service-manager.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-notify-"));
 afterAll(() => rmSync(directory, { recursive: true }));

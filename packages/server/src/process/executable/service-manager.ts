@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { messageOf } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 /**
  * Takes a state of this process, such as "READY=1", as in sd_notify(3).

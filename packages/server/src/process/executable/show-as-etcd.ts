@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { messageOf } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 /**
  * Makes the process look like `etcd ARGS` to ps, pgrep and pidof. Scripts find etcd by its name or

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { Config } from "../../shared/config/config.js";
-import { parseConfig } from "../../shared/config/parse-config.js";
-import { spellSetting } from "../../shared/config/sources/setting-source.js";
-import { explainFailedStart, explainRefusedConfig } from "./start-failure.js";
+import type { Config } from "../../shared/config/config.ts";
+import { parseConfig } from "../../shared/config/parse-config.ts";
+import { spellSetting } from "../../shared/config/sources/setting-source.ts";
+import { explainFailedStart, explainRefusedConfig } from "./start-failure.ts";
 
 function parse(line: string, env = {}) {
   const readFile = (path: string) => {

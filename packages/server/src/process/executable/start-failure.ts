@@ -2,9 +2,9 @@
 
 import { BackendError, isEngineName } from "@kvorum/backends";
 import { isError, REPAIR_MEMBER, stackOf } from "@kvorum/base";
-import type { Config } from "../../shared/config/config.js";
-import { hrefsOf } from "../../shared/config/listen-url.js";
-import type { ParseResult } from "../../shared/config/parse-config.js";
+import type { Config } from "../../shared/config/config.ts";
+import { hrefsOf } from "../../shared/config/listen-url.ts";
+import type { ParseResult } from "../../shared/config/parse-config.ts";
 
 const SEE_FLAGS = "Correct that setting; kvorum --help lists them all.";
 const SEE_MANUAL = "More: docs/operations/recovery.md#a-member-that-does-not-start";

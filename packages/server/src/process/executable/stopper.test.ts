@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from "vitest";
-import type { RunningNode } from "../serve/start-node.js";
-import { Stopper } from "./stopper.js";
+import type { RunningNode } from "../serve/start-node.ts";
+import { Stopper } from "./stopper.ts";
 
 afterEach(() => void vi.useRealTimers());
 

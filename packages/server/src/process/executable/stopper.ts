@@ -1,8 +1,8 @@
 import { ignoreSignalEcho, nodeClock } from "@kvorum/base/node";
-import type { NodeLogger } from "../../shared/observe/logger.js";
-import type { RunningNode } from "../serve/start-node.js";
-import type { Exit } from "./prepare-exit.js";
-import type { Notify } from "./service-manager.js";
+import type { NodeLogger } from "../../shared/observe/logger.ts";
+import type { RunningNode } from "../serve/start-node.ts";
+import type { Exit } from "./prepare-exit.ts";
+import type { Notify } from "./service-manager.ts";
 
 /** As Go prints them, and so etcd's log. */
 const GO_NAMES = { SIGINT: "interrupt", SIGTERM: "terminated" } as const;

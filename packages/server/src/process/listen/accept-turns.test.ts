@@ -1,8 +1,8 @@
 import { Socket } from "node:net";
 import { type Clock, SimulatedClock } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import { AcceptTurns } from "./accept-turns.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { AcceptTurns } from "./accept-turns.ts";
 
 let time: SimulatedClock;
 let soon: (() => void)[];

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import type { Clock } from "@kvorum/base";
-import { serverLimits } from "../../shared/limits.js";
+import { serverLimits } from "../../shared/limits.ts";
 
 /**
  * Lets new connections in while existing ones keep the member busy. libuv accepts one connection

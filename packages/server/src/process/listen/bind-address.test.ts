@@ -2,7 +2,7 @@ import { type AddressInfo, connect, createServer, type Server } from "node:net";
 import { networkInterfaces } from "node:os";
 import { reservePort } from "@kvorum/base/testing";
 import { afterEach, describe, expect, it } from "vitest";
-import { bindAddress, hostsOf } from "./bind-address.js";
+import { bindAddress, hostsOf } from "./bind-address.ts";
 
 const open: Server[] = [];
 afterEach(() => {

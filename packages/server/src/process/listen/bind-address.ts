@@ -7,9 +7,9 @@ import {
   type Server,
   type Socket,
 } from "node:net";
-import { serverLimits } from "../../shared/limits.js";
-import { systemResolver } from "../../shared/tls/san-check.js";
-import { checkSocketPath, removeStaleSocket } from "./unix-socket.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { systemResolver } from "../../shared/tls/san-check.ts";
+import { checkSocketPath, removeStaleSocket } from "./unix-socket.ts";
 
 /** Where to listen: a host and port, or the path of a Unix socket. */
 export type ListenAddress =

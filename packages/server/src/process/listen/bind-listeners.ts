@@ -1,16 +1,16 @@
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { ClientMemory } from "../../shared/admission/client-memory.js";
-import type { Config, TlsConfig } from "../../shared/config/config.js";
-import { hrefsOf, type ListenUrl } from "../../shared/config/listen-url.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { StartError } from "../../shared/start-error.js";
-import { usesClientTls, usesMetricsTls, usesPeerTls } from "../../shared/tls/listener-scheme.js";
-import { createServerTls } from "../../shared/tls/server-tls.js";
-import { ClientListener } from "./client-listener.js";
-import type { ConnectionLimit } from "./connection-limit.js";
-import type { HeldPortOptions } from "./held-port.js";
-import { PeerListener } from "./peer-listener.js";
+import type { ClientMemory } from "../../shared/admission/client-memory.ts";
+import type { Config, TlsConfig } from "../../shared/config/config.ts";
+import { hrefsOf, type ListenUrl } from "../../shared/config/listen-url.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { StartError } from "../../shared/start-error.ts";
+import { usesClientTls, usesMetricsTls, usesPeerTls } from "../../shared/tls/listener-scheme.ts";
+import { createServerTls } from "../../shared/tls/server-tls.ts";
+import { ClientListener } from "./client-listener.ts";
+import type { ConnectionLimit } from "./connection-limit.ts";
+import type { HeldPortOptions } from "./held-port.ts";
+import { PeerListener } from "./peer-listener.ts";
 
 /** What a client port serves. */
 export type Serves = "grpc+http" | "grpc" | "http" | "metrics";

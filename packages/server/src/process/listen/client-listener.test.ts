@@ -5,14 +5,14 @@ import { connect as connectTls } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import { GrpcServer } from "@kvorum/grpc";
 import { afterEach, describe, expect, it } from "vitest";
-import type { HttpHandler, HttpResponse } from "../../shared/http/handler.js";
-import { createSocketHttp } from "../../shared/http/socket-http.js";
-import { serverLimits } from "../../shared/limits.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { createServerTls, type ServerTls } from "../../shared/tls/server-tls.js";
-import { SERVER_TLS, testAuthority } from "../../shared/tls/testing/test-tls.js";
-import { ClientListener } from "./client-listener.js";
-import { testPort } from "./testing/test-port.js";
+import type { HttpHandler, HttpResponse } from "../../shared/http/handler.ts";
+import { createSocketHttp } from "../../shared/http/socket-http.ts";
+import { serverLimits } from "../../shared/limits.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { createServerTls, type ServerTls } from "../../shared/tls/server-tls.ts";
+import { SERVER_TLS, testAuthority } from "../../shared/tls/testing/test-tls.ts";
+import { ClientListener } from "./client-listener.ts";
+import { testPort } from "./testing/test-port.ts";
 
 const ends: (() => void)[] = [];
 afterEach(() => {

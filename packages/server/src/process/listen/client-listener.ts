@@ -3,17 +3,17 @@ import type { Socket } from "node:net";
 import { TLSSocket, type Server as TlsServer } from "node:tls";
 import type { Clock } from "@kvorum/base";
 import { GrpcServer, type Http2Handler, sniffProtocol } from "@kvorum/grpc";
-import type { HttpHandler } from "../../shared/http/handler.js";
-import { createHttp2Handler } from "../../shared/http/http2-handler.js";
-import { OpenResponses } from "../../shared/http/open-responses.js";
-import { createSocketHttp } from "../../shared/http/socket-http.js";
+import type { HttpHandler } from "../../shared/http/handler.ts";
+import { createHttp2Handler } from "../../shared/http/http2-handler.ts";
+import { OpenResponses } from "../../shared/http/open-responses.ts";
+import { createSocketHttp } from "../../shared/http/socket-http.ts";
 import {
   isWebSocketUpgrade,
   routeWebSocketUpgrades,
-} from "../../shared/http/websocket-upgrades.js";
-import { serverLimits } from "../../shared/limits.js";
-import { AcceptTurns } from "./accept-turns.js";
-import { HeldPort, type HeldPortOptions } from "./held-port.js";
+} from "../../shared/http/websocket-upgrades.ts";
+import { serverLimits } from "../../shared/limits.ts";
+import { AcceptTurns } from "./accept-turns.ts";
+import { HeldPort, type HeldPortOptions } from "./held-port.ts";
 
 export interface ClientListenerOptions extends HeldPortOptions {
   readonly clock: Clock;

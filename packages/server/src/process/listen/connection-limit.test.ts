@@ -5,16 +5,16 @@ import { connect, Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import type { LogFields, Logger } from "../../shared/observe/logger.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { createServerTls } from "../../shared/tls/server-tls.js";
-import { SERVER_TLS } from "../../shared/tls/testing/test-tls.js";
-import { ClientListener } from "./client-listener.js";
-import { type Caller, ConnectionLimit, readFileLimit } from "./connection-limit.js";
-import { HeldPort } from "./held-port.js";
-import { PeerListener } from "./peer-listener.js";
-import { testPort } from "./testing/test-port.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { LogFields, Logger } from "../../shared/observe/logger.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { createServerTls } from "../../shared/tls/server-tls.ts";
+import { SERVER_TLS } from "../../shared/tls/testing/test-tls.ts";
+import { ClientListener } from "./client-listener.ts";
+import { type Caller, ConnectionLimit, readFileLimit } from "./connection-limit.ts";
+import { HeldPort } from "./held-port.ts";
+import { PeerListener } from "./peer-listener.ts";
+import { testPort } from "./testing/test-port.ts";
 
 const ends: (() => void)[] = [];
 afterEach(() => {

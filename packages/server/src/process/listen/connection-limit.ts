@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { Semaphore } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { serverLimits } from "../../shared/limits.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { openFilesLimit } from "../../shared/observe/process-metrics.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { openFilesLimit } from "../../shared/observe/process-metrics.ts";
 
 /** As in etcd's log. */
 const LINE = "file descriptor limit of the process is too low; please set higher";

@@ -1,13 +1,13 @@
 import type { Server, Socket } from "node:net";
 import type { Server as TlsServer } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
-import type { ClientMemory } from "../../shared/admission/client-memory.js";
-import { serverLimits } from "../../shared/limits.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { ServerTls } from "../../shared/tls/server-tls.js";
-import { bindAddress, type ListenAddress } from "./bind-address.js";
-import type { Caller, ConnectionLimit } from "./connection-limit.js";
-import { ProbeSlots } from "./probe-slots.js";
+import type { ClientMemory } from "../../shared/admission/client-memory.ts";
+import { serverLimits } from "../../shared/limits.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { ServerTls } from "../../shared/tls/server-tls.ts";
+import { bindAddress, type ListenAddress } from "./bind-address.ts";
+import type { Caller, ConnectionLimit } from "./connection-limit.ts";
+import { ProbeSlots } from "./probe-slots.ts";
 
 export interface HeldPortOptions {
   readonly address: ListenAddress;

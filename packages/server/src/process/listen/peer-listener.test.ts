@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import { afterEach, expect, it, vi } from "vitest";
-import { PeerListener } from "./peer-listener.js";
-import { testPort } from "./testing/test-port.js";
+import { PeerListener } from "./peer-listener.ts";
+import { testPort } from "./testing/test-port.ts";
 
 let listener: PeerListener;
 afterEach(() => listener.close());

@@ -1,12 +1,12 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
-import { peerLimits } from "../../replication/peer/limits.js";
-import { isOfBrowser } from "../../shared/http/browser-request.js";
-import { OpenResponses } from "../../shared/http/open-responses.js";
-import { respondError } from "../../shared/http/respond.js";
-import { createSocketHttp } from "../../shared/http/socket-http.js";
-import { HeldPort, type HeldPortOptions } from "./held-port.js";
+import { peerLimits } from "../../replication/peer/limits.ts";
+import { isOfBrowser } from "../../shared/http/browser-request.ts";
+import { OpenResponses } from "../../shared/http/open-responses.ts";
+import { respondError } from "../../shared/http/respond.ts";
+import { createSocketHttp } from "../../shared/http/socket-http.ts";
+import { HeldPort, type HeldPortOptions } from "./held-port.ts";
 
 export interface PeerListenerOptions extends HeldPortOptions {
   /** A connection that waits for a request this long is closed; undefined: etcd's default. */

@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { serverLimits } from "../../shared/limits.js";
+import { serverLimits } from "../../shared/limits.ts";
 
 /**
  * Lets probes and scrapes through a port whose clients have taken all connections. A connection

@@ -11,8 +11,8 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { HeldPort } from "./held-port.js";
-import { testPort } from "./testing/test-port.js";
+import { HeldPort } from "./held-port.ts";
+import { testPort } from "./testing/test-port.ts";
 
 let directory: string;
 let path: string;

@@ -1,16 +1,16 @@
 import { ApiError, apiError, apiErrorText } from "@kvorum/api";
 import { pause } from "@kvorum/base";
-import type { MemberParts } from "../../boot/open-member.js";
-import { removeJoinNote } from "../../data-dir/join-note.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";
-import { callerFor } from "../../replication/membership/conf-changes.js";
-import { correctPeerUrls } from "../../replication/membership/correct-peer-urls.js";
-import { awaitFounders, promoteSelf } from "../../replication/membership/join/finish-join.js";
-import { Sponsor } from "../../replication/membership/join/sponsor.js";
-import { joinTiming } from "../../replication/membership/join/waiting.js";
-import type { MembershipParts } from "../../replication/membership/wire-membership.js";
-import type { PendingJump } from "./pending-jump.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { removeJoinNote } from "../../data-dir/join-note.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.ts";
+import { callerFor } from "../../replication/membership/conf-changes.ts";
+import { correctPeerUrls } from "../../replication/membership/correct-peer-urls.ts";
+import { awaitFounders, promoteSelf } from "../../replication/membership/join/finish-join.ts";
+import { Sponsor } from "../../replication/membership/join/sponsor.ts";
+import { joinTiming } from "../../replication/membership/join/waiting.ts";
+import type { MembershipParts } from "../../replication/membership/wire-membership.ts";
+import type { PendingJump } from "./pending-jump.ts";
 
 interface Wiring extends MembershipParts {
   readonly consensus: Consensus;

@@ -1,17 +1,17 @@
 import { etcdserverpb, ProposalField } from "@kvorum/api";
 import type { MainRevision, MemberId } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { AutoCompactor } from "../../operations/compaction/auto-compactor.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.js";
-import { type Stall, StallWatch } from "../../replication/consensus/leadership/stall-watch.js";
-import { proposeOnce } from "../../replication/consensus/proposals/propose-once.js";
-import { CorruptionMonitor } from "../../replication/consistency/corruption-monitor.js";
-import { askPeerHashes } from "../../replication/consistency/peer-hashes.js";
-import { LeaseCheckpointer } from "../../replication/lease/lease-checkpointer.js";
-import { LeaseExpirer, type LeaseExpiry } from "../../replication/lease/lease-expirer.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { AutoCompactor } from "../../operations/compaction/auto-compactor.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import type { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.ts";
+import { type Stall, StallWatch } from "../../replication/consensus/leadership/stall-watch.ts";
+import { proposeOnce } from "../../replication/consensus/proposals/propose-once.ts";
+import { CorruptionMonitor } from "../../replication/consistency/corruption-monitor.ts";
+import { askPeerHashes } from "../../replication/consistency/peer-hashes.ts";
+import { LeaseCheckpointer } from "../../replication/lease/lease-checkpointer.ts";
+import { LeaseExpirer, type LeaseExpiry } from "../../replication/lease/lease-expirer.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 
 export interface LeaderDutiesOptions {
   readonly id: MemberId;

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { openContent } from "../../testing/open-content.js";
-import { Leadership, type LeadershipOptions } from "./leadership.js";
+import { openContent } from "../../testing/open-content.ts";
+import { Leadership, type LeadershipOptions } from "./leadership.ts";
 
 test("the leader alone has the leases, and adds the time that an election may have taken", async () => {
   const opened = await openContent(new SimulatedClock());

@@ -1,9 +1,9 @@
 import type { MemberId, Term } from "@kvorum/base";
 import type { SoftState } from "@kvorum/raft";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import type { LeaseAuthority } from "../../replication/lease/lease-authority.js";
-import type { MembershipParts } from "../../replication/membership/wire-membership.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import type { LeaseAuthority } from "../../replication/lease/lease-authority.ts";
+import type { MembershipParts } from "../../replication/membership/wire-membership.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 
 export interface LeadershipOptions {
   readonly opened: OpenedStore;

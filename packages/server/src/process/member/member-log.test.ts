@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from "vitest";
-import { startEmbedded } from "../../embed.js";
+import { startEmbedded } from "../../embed.ts";
 
 test("the warning of a slow apply names the request, without its values", async () => {
   const lines: Record<string, unknown>[] = [];

@@ -1,10 +1,10 @@
 import type { DecodedProposal } from "@kvorum/api";
 import { type ClusterId, goDuration, hexId, type LogIndex, type MemberId } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import type { MemberParts } from "../../boot/open-member.js";
-import { proposalText } from "../../operations/diagnostics/request-stats.js";
-import { etcdVersion, majorMinor } from "../../shared/config/version.js";
-import type { AppliedResponse } from "../../state-machine/apply/applied-response.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { proposalText } from "../../operations/diagnostics/request-stats.ts";
+import { etcdVersion, majorMinor } from "../../shared/config/version.ts";
+import type { AppliedResponse } from "../../state-machine/apply/applied-response.ts";
 
 /** The progress of a member that is waiting to serve. */
 interface Standing {

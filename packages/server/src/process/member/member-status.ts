@@ -1,12 +1,12 @@
 import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import type { RawNode } from "@kvorum/raft";
-import type { StatusFacts } from "../../api/rpc/maintenance.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import { etcdVersion } from "../../shared/config/version.js";
-import type { AlarmName } from "../../shared/http/node-health.js";
-import type { ApplyLoop } from "../../state-machine/apply/apply-loop.js";
-import type { Quota } from "../../state-machine/quota.js";
-import type { Alarms } from "../../state-machine/store/alarms.js";
+import type { StatusFacts } from "../../api/rpc/maintenance.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import { etcdVersion } from "../../shared/config/version.ts";
+import type { AlarmName } from "../../shared/http/node-health.ts";
+import type { ApplyLoop } from "../../state-machine/apply/apply-loop.ts";
+import type { Quota } from "../../state-machine/quota.ts";
+import type { Alarms } from "../../state-machine/store/alarms.ts";
 
 /** What Maintenance.Status says of this member. */
 export function statusFacts(from: {

@@ -1,11 +1,11 @@
 import { apiError, etcdserverpb } from "@kvorum/api";
 import { expect, test, vi } from "vitest";
-import type { ReadOwner } from "../../replication/consensus/read-index.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.js";
-import { QUOTA_USER } from "../../state-machine/quota.js";
-import { Alarms } from "../../state-machine/store/alarms.js";
-import { NoSpaceAlarm } from "./no-space-alarm.js";
+import type { ReadOwner } from "../../replication/consensus/read-index.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.ts";
+import { QUOTA_USER } from "../../state-machine/quota.ts";
+import { Alarms } from "../../state-machine/store/alarms.ts";
+import { NoSpaceAlarm } from "./no-space-alarm.ts";
 
 const { AlarmRequest, AlarmRequest_AlarmAction: Action, AlarmType } = etcdserverpb;
 const NOSPACE = { memberID: 1n, alarm: AlarmType.NOSPACE };

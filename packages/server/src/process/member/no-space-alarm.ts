@@ -1,10 +1,10 @@
 import { etcdserverpb, ProposalField } from "@kvorum/api";
 import { type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import { proposeOnce } from "../../replication/consensus/proposals/propose-once.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { QUOTA_USER } from "../../state-machine/quota.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import { proposeOnce } from "../../replication/consensus/proposals/propose-once.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { QUOTA_USER } from "../../state-machine/quota.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 
 const { AlarmRequest, AlarmRequest_AlarmAction: Action, AlarmType } = etcdserverpb;
 

@@ -1,9 +1,9 @@
 import { ApiError } from "@kvorum/api";
 import type { Term } from "@kvorum/base";
-import type { MemberParts } from "../../boot/open-member.js";
-import { isJumpPending, jumpAt, removeJumpMark } from "../../data-dir/revision-jump.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import type { Publisher } from "../../replication/membership/publisher.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { isJumpPending, jumpAt, removeJumpMark } from "../../data-dir/revision-jump.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import type { Publisher } from "../../replication/membership/publisher.ts";
 
 /**
  * The revision jump that a restored member waits for; see `revision-jump.ts`. Members that were

@@ -2,10 +2,10 @@ import { apiErrorText, etcdserverpb } from "@kvorum/api";
 import type { Backend } from "@kvorum/backends";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { openContent } from "../../testing/open-content.js";
-import { StoreMaintenance } from "./store-maintenance.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { StoreMaintenance } from "./store-maintenance.ts";
 
 test("a defragmentation waits for a compaction, and ends at its next step with a stop", async () => {
   const clock = new SimulatedClock();

@@ -3,14 +3,14 @@ import { apiError, etcdserverpb } from "@kvorum/api";
 import type { DefragmentProgress } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { checkedView } from "@kvorum/mvcc";
-import type { SnapshotStream } from "../../api/rpc/snapshot.js";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { readStorageVersion, writeStorageVersion } from "../../data-dir/position.js";
-import { endWith } from "../../data-dir/snapshot/end-with.js";
-import { paceSnapshot, watchRequests } from "../../data-dir/snapshot/pace-snapshot.js";
-import { RecordBound } from "../../data-dir/snapshot/record-bound.js";
-import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
+import type { SnapshotStream } from "../../api/rpc/snapshot.ts";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { readStorageVersion, writeStorageVersion } from "../../data-dir/position.ts";
+import { endWith } from "../../data-dir/snapshot/end-with.ts";
+import { paceSnapshot, watchRequests } from "../../data-dir/snapshot/pace-snapshot.ts";
+import { RecordBound } from "../../data-dir/snapshot/record-bound.ts";
+import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 
 export interface StoreMaintenanceOptions {
   readonly member: MemberOptions;

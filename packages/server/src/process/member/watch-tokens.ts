@@ -1,9 +1,9 @@
 import { historypb } from "@kvorum/api";
 import { type MainRevision, messageOf, type Term } from "@kvorum/base";
-import type { MemberParts } from "../../boot/open-member.js";
-import { compareHistories } from "../../data-dir/history/compare-histories.js";
-import { encodeHistory, type History, requireShort } from "../../data-dir/history/history.js";
-import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { compareHistories } from "../../data-dir/history/compare-histories.ts";
+import { encodeHistory, type History, requireShort } from "../../data-dir/history/history.ts";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
 
 /** What a client's previous watch stream has told it. */
 interface Seen {

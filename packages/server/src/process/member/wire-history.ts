@@ -1,10 +1,10 @@
-import type { MemberParts } from "../../boot/open-member.js";
-import { encodeHistory } from "../../data-dir/history/history.js";
-import type { Get } from "../../data-dir/position.js";
-import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import { DivergenceWatch } from "../../replication/consistency/divergence-watch.js";
-import { HistoryGuard } from "../../replication/link/history-guard.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { encodeHistory } from "../../data-dir/history/history.ts";
+import type { Get } from "../../data-dir/position.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import { DivergenceWatch } from "../../replication/consistency/divergence-watch.ts";
+import { HistoryGuard } from "../../replication/link/history-guard.ts";
 
 export interface HistoryParts {
   readonly guard: HistoryGuard;

@@ -1,14 +1,14 @@
 import type { RawNode } from "@kvorum/raft";
-import type { MemberParts } from "../../boot/open-member.js";
-import { EntryReader } from "../../data-dir/wal/entry-reader.js";
-import { ApplyBacklog } from "../../replication/consensus/log/apply-backlog.js";
-import { UnloadedEntries } from "../../replication/consensus/log/unloaded-entries.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
+import { ApplyBacklog } from "../../replication/consensus/log/apply-backlog.ts";
+import { UnloadedEntries } from "../../replication/consensus/log/unloaded-entries.ts";
 import {
   confStateOf,
   openRaftNode,
   snapshotAt,
-} from "../../replication/consensus/open-raft-node.js";
-import type { PendingJump } from "./pending-jump.js";
+} from "../../replication/consensus/open-raft-node.ts";
+import type { PendingJump } from "./pending-jump.ts";
 
 export interface RaftParts {
   readonly node: RawNode;

@@ -1,17 +1,17 @@
 import type { Clock, FileSystem } from "@kvorum/base";
-import { recordHistory } from "../../boot/open-history.js";
-import type { MemberParts } from "../../boot/open-member.js";
-import { SEGMENT_BYTES } from "../../data-dir/limits.js";
-import { SnapStore, type SnapTimes } from "../../data-dir/snap-files/snap-store.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import { LaggingFollowers } from "../../replication/consensus/log/lagging-followers.js";
-import { LogCompactor } from "../../replication/consensus/log/log-compactor.js";
-import { SnapshotInstaller } from "../../replication/consensus/log/snapshot-installer.js";
-import type { Peers } from "../../replication/consensus/peers.js";
-import type { Metrics } from "../../shared/observe/metrics.js";
-import type { ApplyLoop } from "../../state-machine/apply/apply-loop.js";
-import { installContext } from "../../state-machine/store/install-snapshot.js";
-import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
+import { recordHistory } from "../../boot/open-history.ts";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { SEGMENT_BYTES } from "../../data-dir/limits.ts";
+import { SnapStore, type SnapTimes } from "../../data-dir/snap-files/snap-store.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import { LaggingFollowers } from "../../replication/consensus/log/lagging-followers.ts";
+import { LogCompactor } from "../../replication/consensus/log/log-compactor.ts";
+import { SnapshotInstaller } from "../../replication/consensus/log/snapshot-installer.ts";
+import type { Peers } from "../../replication/consensus/peers.ts";
+import type { Metrics } from "../../shared/observe/metrics.ts";
+import type { ApplyLoop } from "../../state-machine/apply/apply-loop.ts";
+import { installContext } from "../../state-machine/store/install-snapshot.ts";
+import type { ReceivedStores } from "../../state-machine/store/received-stores.ts";
 
 export interface SnapshotsWiring {
   readonly parts: MemberParts;

@@ -1,18 +1,18 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { Timer } from "@kvorum/base";
-import type { MemberParts } from "../../boot/open-member.js";
-import { AutoCompactor } from "../../operations/compaction/auto-compactor.js";
-import { SpaceSchedule } from "../../operations/compaction/space-schedule.js";
-import { AutoDefragmenter, isAbove } from "../../operations/space/auto-defragmenter.js";
-import { spaceLimits } from "../../operations/space/limits.js";
-import { PeerCapacities } from "../../operations/space/peer-capacities.js";
-import { SpaceGauge } from "../../operations/space/space-gauge.js";
-import type { Consensus } from "../../replication/consensus/consensus.js";
-import type { PeerLink } from "../../replication/link/peer-link.js";
-import type { Quota } from "../../state-machine/quota.js";
-import { proposeCompaction } from "./leader-duties.js";
-import { NoSpaceAlarm } from "./no-space-alarm.js";
-import type { StoreMaintenance } from "./store-maintenance.js";
+import type { MemberParts } from "../../boot/open-member.ts";
+import { AutoCompactor } from "../../operations/compaction/auto-compactor.ts";
+import { SpaceSchedule } from "../../operations/compaction/space-schedule.ts";
+import { AutoDefragmenter, isAbove } from "../../operations/space/auto-defragmenter.ts";
+import { spaceLimits } from "../../operations/space/limits.ts";
+import { PeerCapacities } from "../../operations/space/peer-capacities.ts";
+import { SpaceGauge } from "../../operations/space/space-gauge.ts";
+import type { Consensus } from "../../replication/consensus/consensus.ts";
+import type { PeerLink } from "../../replication/link/peer-link.ts";
+import type { Quota } from "../../state-machine/quota.ts";
+import { proposeCompaction } from "./leader-duties.ts";
+import { NoSpaceAlarm } from "./no-space-alarm.ts";
+import type { StoreMaintenance } from "./store-maintenance.ts";
 
 const { NOSPACE, CORRUPT } = etcdserverpb.AlarmType;
 

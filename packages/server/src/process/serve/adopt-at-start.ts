@@ -1,10 +1,10 @@
 // A start on the data directory of etcd adopts it first, if the configuration allows that.
 import { goDuration, humanBytes, messageOf, shellWord } from "@kvorum/base";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { adoptDataDir } from "../../operations/adopt/adopt-data-dir.js";
-import type { Config } from "../../shared/config/config.js";
-import { StartError } from "../../shared/start-error.js";
-import { type ConversionDisplay, reportingOf } from "./convert-at-start.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { adoptDataDir } from "../../operations/adopt/adopt-data-dir.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { StartError } from "../../shared/start-error.ts";
+import { type ConversionDisplay, reportingOf } from "./convert-at-start.ts";
 
 /** @throws StartError that says why the directory was not adopted, and what works instead */
 export async function adoptAtStart(

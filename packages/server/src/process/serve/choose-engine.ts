@@ -1,14 +1,14 @@
 // Which engine a start uses: the one that the user names, or else the data directory's own.
 import { type Engine, isEngineName, loadEngine, shownBackend } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { backendValueOf, type StoredEngine, storedEngineOf } from "../../data-dir/engine-file.js";
-import { hasEtcdDatabase } from "../../data-dir/foreign-data.js";
-import { loadStoredEngine, readStoredEngine } from "../../data-dir/stored-engine.js";
-import type { Config } from "../../shared/config/config.js";
-import { spellSetting } from "../../shared/config/sources/setting-source.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { StartError } from "../../shared/start-error.js";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { backendValueOf, type StoredEngine, storedEngineOf } from "../../data-dir/engine-file.ts";
+import { hasEtcdDatabase } from "../../data-dir/foreign-data.ts";
+import { loadStoredEngine, readStoredEngine } from "../../data-dir/stored-engine.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { spellSetting } from "../../shared/config/sources/setting-source.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { StartError } from "../../shared/start-error.ts";
 
 /** Engines that a program passes as objects, in place of `backend` and `previousBackend`. */
 export interface EngineObjects {

@@ -2,20 +2,20 @@
 import { loadEngine, shownBackend } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { type Terminal, timeLeftText } from "@kvorum/base/progress";
-import type { MemberOptions } from "../../boot/member-options.js";
-import type { StoredEngine } from "../../data-dir/engine-file.js";
-import { loadStoredEngine } from "../../data-dir/stored-engine.js";
-import { convertDataDir } from "../../operations/convert/convert-data-dir.js";
-import type { ConversionReport } from "../../operations/convert/plan.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import type { StoredEngine } from "../../data-dir/engine-file.ts";
+import { loadStoredEngine } from "../../data-dir/stored-engine.ts";
+import { convertDataDir } from "../../operations/convert/convert-data-dir.ts";
+import type { ConversionReport } from "../../operations/convert/plan.ts";
 import {
   type ConversionStatus,
   describeStatus,
   type ProgressOptions,
-} from "../../operations/convert/progress.js";
-import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.js";
-import type { Config } from "../../shared/config/config.js";
-import { spellSetting } from "../../shared/config/sources/setting-source.js";
-import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.js";
+} from "../../operations/convert/progress.ts";
+import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { spellSetting } from "../../shared/config/sources/setting-source.ts";
+import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.ts";
 
 /** How the host of a node shows a conversion, beside the log. */
 export interface ConversionDisplay {

@@ -1,9 +1,9 @@
 import { nodeClock } from "@kvorum/base/node";
 import { Client, type ClientOptions } from "@kvorum/client";
-import { findReason } from "../../shared/http/health.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { healthOf } from "./member-health.js";
-import type { RunningNode } from "./start-node.js";
+import { findReason } from "../../shared/http/health.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { healthOf } from "./member-health.ts";
+import type { RunningNode } from "./start-node.ts";
 
 /** An etcd-compatible server inside this process. */
 export interface EmbeddedServer {

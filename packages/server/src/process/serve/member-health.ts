@@ -1,13 +1,13 @@
 import { type ApiError, apiError, etcdserverpb } from "@kvorum/api";
 import { withoutRemedy } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { etcdVersion } from "../../shared/config/version.js";
-import { processDebugVars } from "../../shared/http/debug-vars.js";
-import type { NodeHealth } from "../../shared/http/node-health.js";
-import { openFilesLimit } from "../../shared/observe/process-metrics.js";
-import { publicReason } from "../../shared/observe/repair-metrics.js";
-import type { Member } from "../member/member.js";
-import { alarmName } from "../member/member-status.js";
+import { etcdVersion } from "../../shared/config/version.ts";
+import { processDebugVars } from "../../shared/http/debug-vars.ts";
+import type { NodeHealth } from "../../shared/http/node-health.ts";
+import { openFilesLimit } from "../../shared/observe/process-metrics.ts";
+import { publicReason } from "../../shared/observe/repair-metrics.ts";
+import type { Member } from "../member/member.ts";
+import { alarmName } from "../member/member-status.ts";
 
 const PROBE: etcdserverpb.RangeRequest = {
   ...etcdserverpb.RangeRequest.decode(new Uint8Array(0)),

@@ -2,19 +2,19 @@ import { randomInt } from "node:crypto";
 import type { Engine } from "@kvorum/backends";
 import { createPrng, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { PeerClient } from "../../replication/peer/peer-client.js";
-import type { Config } from "../../shared/config/config.js";
-import { hrefsOf, usesTls } from "../../shared/config/listen-url.js";
-import { clusterTokenOf, initialClusterOf } from "../../shared/discovery/initial-cluster-of.js";
-import { nodeDns } from "../../shared/discovery/node-dns.js";
-import { serverLimits } from "../../shared/limits.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { createDialTls, type DialTls } from "../../shared/tls/dial-tls.js";
-import { readConfiguredFile } from "../../shared/tls/watched-files.js";
-import { readTokenSpec, type TokenSpec } from "../../state-machine/auth/tokens/token-spec.js";
-import { memoryBudgetsOf, memoryCountsOf, sharedMemoryBytes } from "./memory-budgets.js";
-import { SharedTicker } from "./shared-ticker.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { PeerClient } from "../../replication/peer/peer-client.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { hrefsOf, usesTls } from "../../shared/config/listen-url.ts";
+import { clusterTokenOf, initialClusterOf } from "../../shared/discovery/initial-cluster-of.ts";
+import { nodeDns } from "../../shared/discovery/node-dns.ts";
+import { serverLimits } from "../../shared/limits.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { createDialTls, type DialTls } from "../../shared/tls/dial-tls.ts";
+import { readConfiguredFile } from "../../shared/tls/watched-files.ts";
+import { readTokenSpec, type TokenSpec } from "../../state-machine/auth/tokens/token-spec.ts";
+import { memoryBudgetsOf, memoryCountsOf, sharedMemoryBytes } from "./memory-budgets.ts";
+import { SharedTicker } from "./shared-ticker.ts";
 
 /** What a member is given by its host, beside the configuration. */
 export interface HostParts

@@ -1,12 +1,12 @@
 import { withoutRemedy } from "@kvorum/base";
-import { type ClientMemory, HOLDINGS } from "../../shared/admission/client-memory.js";
-import { etcdVersion } from "../../shared/config/version.js";
-import type { NodeFacts } from "../../shared/observe/metrics.js";
-import type { NodeStats } from "../../shared/observe/node-stats.js";
-import type { BudgetUse } from "../../shared/observe/resource-metrics.js";
-import type { Member } from "../member/member.js";
-import { alarmName } from "../member/member-status.js";
-import type { MemoryBudgets } from "./memory-budgets.js";
+import { type ClientMemory, HOLDINGS } from "../../shared/admission/client-memory.ts";
+import { etcdVersion } from "../../shared/config/version.ts";
+import type { NodeFacts } from "../../shared/observe/metrics.ts";
+import type { NodeStats } from "../../shared/observe/node-stats.ts";
+import type { BudgetUse } from "../../shared/observe/resource-metrics.ts";
+import type { Member } from "../member/member.ts";
+import { alarmName } from "../member/member-status.ts";
+import type { MemoryBudgets } from "./memory-budgets.ts";
 
 /** The single numbers of the metrics, from the counters of the member's parts. */
 export function statsOf(member: Member): NodeStats {

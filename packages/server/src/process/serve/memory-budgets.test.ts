@@ -2,8 +2,8 @@ import { totalmem } from "node:os";
 import { memoryLimitBytes } from "@kvorum/base/node";
 import { mvccLimits } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.ts";
 
 const MIB = 1024 ** 2;
 

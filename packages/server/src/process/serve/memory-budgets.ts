@@ -2,7 +2,7 @@ import { getHeapStatistics } from "node:v8";
 import { memoryLimitBytes } from "@kvorum/base/node";
 import { transportLimits } from "@kvorum/grpc";
 import { mvccLimits } from "@kvorum/mvcc";
-import { serverLimits } from "../../shared/limits.js";
+import { serverLimits } from "../../shared/limits.ts";
 
 /**
  * A member's memory budgets: each is a fraction of the memory, up to a bound. The cache is only for

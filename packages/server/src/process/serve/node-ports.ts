@@ -1,29 +1,29 @@
 import type { RequestListener } from "node:http";
 import { hostname } from "node:os";
 import { nodeClock } from "@kvorum/base/node";
-import type { V2Api } from "../../api/v2/v2-api.js";
-import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.js";
-import { StartingHandler } from "../../replication/peer/http/starting-handler.js";
-import { ClientMemory } from "../../shared/admission/client-memory.js";
-import type { Config } from "../../shared/config/config.js";
+import type { V2Api } from "../../api/v2/v2-api.ts";
+import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
+import { StartingHandler } from "../../replication/peer/http/starting-handler.ts";
+import { ClientMemory } from "../../shared/admission/client-memory.ts";
+import type { Config } from "../../shared/config/config.ts";
 import {
   type ClientHttpOptions,
   createClientHttp,
   createMetricsHttp,
-} from "../../shared/http/client-http.js";
-import type { HttpHandler } from "../../shared/http/handler.js";
-import type { HealthOptions } from "../../shared/http/health.js";
-import type { NodeHealth } from "../../shared/http/node-health.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { Metrics } from "../../shared/observe/metrics.js";
-import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.js";
-import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connection-limit.js";
-import type { PeerListener } from "../listen/peer-listener.js";
-import type { Member } from "../member/member.js";
-import { healthOf, healthWhileStarting } from "./member-health.js";
-import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
-import type { NodeRepair } from "./repair-at-start.js";
-import type { MemberUi } from "./ui-of-member.js";
+} from "../../shared/http/client-http.ts";
+import type { HttpHandler } from "../../shared/http/handler.ts";
+import type { HealthOptions } from "../../shared/http/health.ts";
+import type { NodeHealth } from "../../shared/http/node-health.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { Metrics } from "../../shared/observe/metrics.ts";
+import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.ts";
+import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connection-limit.ts";
+import type { PeerListener } from "../listen/peer-listener.ts";
+import type { Member } from "../member/member.ts";
+import { healthOf, healthWhileStarting } from "./member-health.ts";
+import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.ts";
+import type { NodeRepair } from "./repair-at-start.ts";
+import type { MemberUi } from "./ui-of-member.ts";
 
 export interface NodePortsOptions {
   readonly config: Config;

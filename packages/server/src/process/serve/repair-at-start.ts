@@ -1,16 +1,16 @@
 // What a node adds to the repair of its member's store: sources, and showing that it goes on.
 
-import type { RepairHost, RunningRepair } from "../../operations/repair/repair-and-reopen.js";
-import type { Config } from "../../shared/config/config.js";
-import { parseInitialCluster } from "../../shared/config/initial-cluster.js";
-import { hrefsOf } from "../../shared/config/listen-url.js";
-import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.js";
-import type { NodeHealth } from "../../shared/http/node-health.js";
-import { respondError } from "../../shared/http/respond.js";
-import { serverLimits } from "../../shared/limits.js";
-import { publicReason } from "../../shared/observe/repair-metrics.js";
-import type { ConversionDisplay } from "./convert-at-start.js";
-import { healthWhileStarting } from "./member-health.js";
+import type { RepairHost, RunningRepair } from "../../operations/repair/repair-and-reopen.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { parseInitialCluster } from "../../shared/config/initial-cluster.ts";
+import { hrefsOf } from "../../shared/config/listen-url.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
+import type { NodeHealth } from "../../shared/http/node-health.ts";
+import { respondError } from "../../shared/http/respond.ts";
+import { serverLimits } from "../../shared/limits.ts";
+import { publicReason } from "../../shared/observe/repair-metrics.ts";
+import type { ConversionDisplay } from "./convert-at-start.ts";
+import { healthWhileStarting } from "./member-health.ts";
 
 export interface NodeRepairOptions {
   readonly config: Config;

@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { SharedTicker } from "./shared-ticker.js";
+import { SharedTicker } from "./shared-ticker.ts";
 
 function setUp() {
   const clock = new SimulatedClock();

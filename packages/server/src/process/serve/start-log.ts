@@ -2,12 +2,12 @@ import { join } from "node:path";
 import type { FileSystem } from "@kvorum/base";
 import { goDuration } from "@kvorum/base";
 import { thisBuild } from "@kvorum/base/node";
-import { dataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { hasWal } from "../../data-dir/wal/read-wal.js";
-import type { Config } from "../../shared/config/config.js";
-import { hrefsOf } from "../../shared/config/listen-url.js";
-import { etcdVersion, type Runtime } from "../../shared/config/version.js";
-import type { Logger } from "../../shared/observe/logger.js";
+import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { hasWal } from "../../data-dir/wal/read-wal.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { hrefsOf } from "../../shared/config/listen-url.ts";
+import { etcdVersion, type Runtime } from "../../shared/config/version.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 /** Says in the log what a node starts with, in etcd's words. */
 export class StartLog {

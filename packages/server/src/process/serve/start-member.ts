@@ -1,7 +1,7 @@
 import type { RequestListener } from "node:http";
-import type { MemberOptions } from "../../boot/member-options.js";
-import type { RepairHost } from "../../operations/repair/repair-and-reopen.js";
-import { Member } from "../member/member.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import type { RepairHost } from "../../operations/repair/repair-and-reopen.ts";
+import { Member } from "../member/member.ts";
 
 export const REMOVED =
   "this member was removed from its cluster; to join again, start it with an empty data directory";

@@ -3,29 +3,29 @@ import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvoru
 import { lockDirectory, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.js";
-import type { RequestOutputs } from "../../operations/diagnostics/request-observer.js";
-import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.js";
-import type { Config, TlsConfig } from "../../shared/config/config.js";
-import type { ListenUrl } from "../../shared/config/listen-url.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { createMetrics, type Metrics } from "../../shared/observe/metrics.js";
-import { StartError } from "../../shared/start-error.js";
-import { settleAutoTls } from "../../shared/tls/auto-tls.js";
-import type { Member } from "../member/member.js";
-import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.js";
-import type { ConversionDisplay } from "./convert-at-start.js";
-import { memberOptionsOf } from "./member-options-of.js";
-import { budgetUseOf, factsOf, statsOf } from "./member-stats.js";
-import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
-import { NodePorts, type Served } from "./node-ports.js";
-import { NodeRepair } from "./repair-at-start.js";
-import { StartLog } from "./start-log.js";
-import { startMember } from "./start-member.js";
-import { uiOfMember } from "./ui-of-member.js";
-import { openV2 } from "./v2-of-member.js";
-import { warnOfStored } from "./warn-of-stored.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.ts";
+import type { RequestOutputs } from "../../operations/diagnostics/request-observer.ts";
+import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
+import type { Config, TlsConfig } from "../../shared/config/config.ts";
+import type { ListenUrl } from "../../shared/config/listen-url.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { createMetrics, type Metrics } from "../../shared/observe/metrics.ts";
+import { StartError } from "../../shared/start-error.ts";
+import { settleAutoTls } from "../../shared/tls/auto-tls.ts";
+import type { Member } from "../member/member.ts";
+import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.ts";
+import type { ConversionDisplay } from "./convert-at-start.ts";
+import { memberOptionsOf } from "./member-options-of.ts";
+import { budgetUseOf, factsOf, statsOf } from "./member-stats.ts";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.ts";
+import { NodePorts, type Served } from "./node-ports.ts";
+import { NodeRepair } from "./repair-at-start.ts";
+import { StartLog } from "./start-log.ts";
+import { startMember } from "./start-member.ts";
+import { uiOfMember } from "./ui-of-member.ts";
+import { openV2 } from "./v2-of-member.ts";
+import { warnOfStored } from "./warn-of-stored.ts";
 
 /** A node as the `kvorum` executable runs it: a member, its listeners and its HTTP endpoints. */
 export interface RunningNode {
@@ -88,7 +88,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const backup =
     config.backup &&
     (await (
-      await import("../../operations/backup/node-backup.js")
+      await import("../../operations/backup/node-backup.ts")
     ).openBackup(config.backup, logger));
   const repair = new NodeRepair({
     config,
@@ -161,10 +161,10 @@ async function convertIfNeeded(
   if (chosen.convertFrom === undefined && !chosen.adopts) return;
   start.ports.serveWhileStarting(memberOptions.metrics, () => "the store is being converted");
   if (chosen.convertFrom === undefined) {
-    const { adoptAtStart } = await import("./adopt-at-start.js");
+    const { adoptAtStart } = await import("./adopt-at-start.ts");
     return adoptAtStart(memberOptions, { config, display });
   }
-  const { convertAtStart } = await import("./convert-at-start.js");
+  const { convertAtStart } = await import("./convert-at-start.ts");
   await convertAtStart(memberOptions, {
     config,
     stored: chosen.convertFrom,

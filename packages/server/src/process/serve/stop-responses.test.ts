@@ -4,9 +4,9 @@ import { type AddressInfo, createServer } from "node:net";
 import { json } from "node:stream/consumers";
 import { setTimeout as delay } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Fairness } from "../../api/v2/fairness.js";
-import { startEmbedded } from "../../embed.js";
-import { ReadIndexQueue } from "../../replication/consensus/read-index.js";
+import { Fairness } from "../../api/v2/fairness.ts";
+import { startEmbedded } from "../../embed.ts";
+import { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
 
 test("a member that stops sends the rest of a JSON response first", async () => {
   const node = await startEmbedded({ backend: "memory" });

@@ -1,15 +1,15 @@
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { ClientOptions, TlsOptions } from "@kvorum/client";
-import type { ClusterAccess } from "../../api/ui/cluster-access.js";
-import type { MemberConnections } from "../../api/ui/member-connections.js";
-import type { UiHost } from "../../api/ui/ui-host.js";
-import type { Config, TlsConfig } from "../../shared/config/config.js";
-import { hrefsOf } from "../../shared/config/listen-url.js";
-import type { HttpHandler } from "../../shared/http/handler.js";
-import { respondError } from "../../shared/http/respond.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { readPemFile, WatchedFiles } from "../../shared/tls/watched-files.js";
-import type { Member } from "../member/member.js";
+import type { ClusterAccess } from "../../api/ui/cluster-access.ts";
+import type { MemberConnections } from "../../api/ui/member-connections.ts";
+import type { UiHost } from "../../api/ui/ui-host.ts";
+import type { Config, TlsConfig } from "../../shared/config/config.ts";
+import { hrefsOf } from "../../shared/config/listen-url.ts";
+import type { HttpHandler } from "../../shared/http/handler.ts";
+import { respondError } from "../../shared/http/respond.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { readPemFile, WatchedFiles } from "../../shared/tls/watched-files.ts";
+import type { Member } from "../member/member.ts";
 
 export interface UiOfMemberOptions {
   readonly member: Member;
@@ -57,7 +57,7 @@ export function uiOfMember(options: UiOfMemberOptions): MemberUi {
 }
 
 async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
-  const { UiHost, ConsoleFiles, MemberConnections } = await import("../../api/ui/index.js");
+  const { UiHost, ConsoleFiles, MemberConnections } = await import("../../api/ui/index.ts");
   const { member, config, metricsText, logger } = options;
   const files = new WatchedFiles(Object.values(filesOf(config.clientTls)));
   let others: MemberConnections | undefined;

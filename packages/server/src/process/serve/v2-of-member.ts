@@ -1,17 +1,17 @@
 import { etcdserverpb } from "@kvorum/api";
 import { hexId, prefixEnd, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { Caller } from "../../api/rpc/concurrency/local-client.js";
-import { watchKeys } from "../../api/rpc/concurrency/watch-keys.js";
-import type { V2Access } from "../../api/v2/access.js";
-import type { V2Api } from "../../api/v2/v2-api.js";
-import { readLastJump } from "../../data-dir/revision-jump.js";
-import { NO_METADATA, v2Observer } from "../../operations/diagnostics/v2-calls.js";
-import type { Config } from "../../shared/config/config.js";
-import { createInnerPeer } from "../../shared/http/inner-peer.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { Member } from "../member/member.js";
-import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.js";
+import type { Caller } from "../../api/rpc/concurrency/local-client.ts";
+import { watchKeys } from "../../api/rpc/concurrency/watch-keys.ts";
+import type { V2Access } from "../../api/v2/access.ts";
+import type { V2Api } from "../../api/v2/v2-api.ts";
+import { readLastJump } from "../../data-dir/revision-jump.ts";
+import { NO_METADATA, v2Observer } from "../../operations/diagnostics/v2-calls.ts";
+import type { Config } from "../../shared/config/config.ts";
+import { createInnerPeer } from "../../shared/http/inner-peer.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { Member } from "../member/member.ts";
+import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.ts";
 
 /** The v2 API on this member; its code is loaded only now. */
 export async function openV2(member: Member, config: Config, logger: Logger): Promise<V2Api> {
@@ -20,7 +20,7 @@ export async function openV2(member: Member, config: Config, logger: Logger): Pr
       remedy: "start with --auto-compaction-retention=1h",
     });
   }
-  const { V2Api } = await import("../../api/v2/v2-api.js");
+  const { V2Api } = await import("../../api/v2/v2-api.ts");
   const keysBytesMax = memoryBudgetsOf(sharedMemoryBytes()).v2_keys;
   const access = accessTo(member, config);
   const api = new V2Api({ access, clock: nodeClock, logger, keysBytesMax });

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startEmbedded } from "../../embed.js";
-import { AuthRecords } from "../../state-machine/auth/auth-records.js";
+import { startEmbedded } from "../../embed.ts";
+import { AuthRecords } from "../../state-machine/auth/auth-records.ts";
 
 test("a start names a stored alarm, and stored peer URLs that differ from those given", async () => {
   const dataDir = mkdtempSync(join(tmpdir(), "kvorum-stored-"));

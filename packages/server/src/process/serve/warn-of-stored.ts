@@ -1,9 +1,9 @@
 import { etcdserverpb } from "@kvorum/api";
 import { hexId, utf8Text } from "@kvorum/base";
-import type { Config } from "../../shared/config/config.js";
-import { flagNamed } from "../../shared/config/flags.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { Member } from "../member/member.js";
+import type { Config } from "../../shared/config/config.ts";
+import { flagNamed } from "../../shared/config/flags.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { Member } from "../member/member.ts";
 
 /**
  * Warns of what a restore or an earlier run has left in the store, and what would surprise later.

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import { type OpenOptions, openWebSocket } from "../../api/gateway/testing/open-websocket.js";
-import { startEmbedded } from "../../embed.js";
+import { type OpenOptions, openWebSocket } from "../../api/gateway/testing/open-websocket.ts";
+import { startEmbedded } from "../../embed.ts";
 
 /** The gateway over WebSocket on a member's port: origins, hosts, tokens and the stop. */
 

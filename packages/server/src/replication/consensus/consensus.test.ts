@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type Message, MessageType, type RaftStatus, type Snapshot } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { Consensus, type ConsensusOptions } from "./consensus.js";
-import { ProposalIds } from "./proposals/proposal-ids.js";
-import { FakeNode, readyWith } from "./testing/fake-node.js";
+import { Consensus, type ConsensusOptions } from "./consensus.ts";
+import { ProposalIds } from "./proposals/proposal-ids.ts";
+import { FakeNode, readyWith } from "./testing/fake-node.ts";
 
 const SNAPSHOT = { metadata: { index: 9, term: 1 } } as Snapshot;
 

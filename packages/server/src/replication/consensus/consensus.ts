@@ -1,19 +1,19 @@
 import type { Clock, LogIndex, MemberId, Timer } from "@kvorum/base";
 import type { Entry, Message, RawNode, SoftState } from "@kvorum/raft";
-import { serverLimits } from "../../shared/limits.js";
-import { requestTimeoutMsOf } from "../../shared/timing.js";
-import { AppliedReports } from "./leadership/applied-reports.js";
-import { FirstElection } from "./leadership/first-election.js";
-import { HeartbeatWatch } from "./leadership/heartbeat-watch.js";
-import { Succession } from "./leadership/succession.js";
-import { EarlyAppends } from "./log/early-appends.js";
-import { findLostEntries } from "./log/lost-entries.js";
-import { HeldProposals } from "./proposals/held-proposals.js";
-import type { ProposalIds } from "./proposals/proposal-ids.js";
-import { Proposer } from "./proposals/proposer.js";
-import { TimeoutCause } from "./proposals/timeout-cause.js";
-import { ReadIndexQueue } from "./read-index.js";
-import { type LogWriter, ReadyLoop, type SnapshotSink } from "./ready-loop.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { requestTimeoutMsOf } from "../../shared/timing.ts";
+import { AppliedReports } from "./leadership/applied-reports.ts";
+import { FirstElection } from "./leadership/first-election.ts";
+import { HeartbeatWatch } from "./leadership/heartbeat-watch.ts";
+import { Succession } from "./leadership/succession.ts";
+import { EarlyAppends } from "./log/early-appends.ts";
+import { findLostEntries } from "./log/lost-entries.ts";
+import { HeldProposals } from "./proposals/held-proposals.ts";
+import type { ProposalIds } from "./proposals/proposal-ids.ts";
+import { Proposer } from "./proposals/proposer.ts";
+import { TimeoutCause } from "./proposals/timeout-cause.ts";
+import { ReadIndexQueue } from "./read-index.ts";
+import { type LogWriter, ReadyLoop, type SnapshotSink } from "./ready-loop.ts";
 
 export interface ConsensusOptions {
   readonly node: RawNode;

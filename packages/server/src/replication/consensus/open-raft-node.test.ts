@@ -3,9 +3,9 @@ import { runInNewContext } from "node:vm";
 import { createPrng } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import type { ReplicationOptions } from "../replication-options.js";
-import type { OpenedRaftLog } from "./log/open-raft-log.js";
-import { confStateOf, openRaftNode } from "./open-raft-node.js";
+import type { ReplicationOptions } from "../replication-options.ts";
+import type { OpenedRaftLog } from "./log/open-raft-log.ts";
+import { confStateOf, openRaftNode } from "./open-raft-node.ts";
 
 const COUNT = 5;
 

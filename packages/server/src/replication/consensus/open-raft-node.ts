@@ -7,10 +7,10 @@ import {
   type RawNode,
   type Snapshot,
 } from "@kvorum/raft";
-import { serverLimits } from "../../shared/limits.js";
-import { electionTicksOf } from "../../shared/timing.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import type { OpenedRaftLog } from "./log/open-raft-log.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { electionTicksOf } from "../../shared/timing.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import type { OpenedRaftLog } from "./log/open-raft-log.ts";
 
 /** Creates the Raft core from the opened log, with etcd's parameters. */
 export function openRaftNode(options: {

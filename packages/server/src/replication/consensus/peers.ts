@@ -1,6 +1,6 @@
 import type { MemberId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
 
 /** The other members, as the rest of a member sees them. `PeerLink` implements it. */
 export interface Peers {

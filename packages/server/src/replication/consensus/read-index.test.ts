@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { ProposalIds } from "./proposals/proposal-ids.js";
-import { ReadIndexQueue } from "./read-index.js";
-import { FakeNode } from "./testing/fake-node.js";
+import { ProposalIds } from "./proposals/proposal-ids.ts";
+import { ReadIndexQueue } from "./read-index.ts";
+import { FakeNode } from "./testing/fake-node.ts";
 
 const TIMEOUT_MS = 7_000;
 const RETRY_MS = 500;

@@ -1,7 +1,7 @@
 import { type ApiError, apiError } from "@kvorum/api";
 import { bigintToBytes, type Clock, type LogIndex, type Timer } from "@kvorum/base";
 import type { RawNode, ReadState } from "@kvorum/raft";
-import type { ProposalIds } from "./proposals/proposal-ids.js";
+import type { ProposalIds } from "./proposals/proposal-ids.ts";
 
 /** A read that waits until this member has applied all that was committed when it began. */
 export interface ReadOwner {

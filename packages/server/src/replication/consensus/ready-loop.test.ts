@@ -1,11 +1,11 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type Entry, EntryType, type Message, MessageType, type Ready } from "@kvorum/raft";
 import { beforeEach, expect, test } from "vitest";
-import { ProposalIds } from "./proposals/proposal-ids.js";
-import { Proposer } from "./proposals/proposer.js";
-import { ReadIndexQueue } from "./read-index.js";
-import { ReadyLoop } from "./ready-loop.js";
-import { FakeNode, readyWith } from "./testing/fake-node.js";
+import { ProposalIds } from "./proposals/proposal-ids.ts";
+import { Proposer } from "./proposals/proposer.ts";
+import { ReadIndexQueue } from "./read-index.ts";
+import { ReadyLoop } from "./ready-loop.ts";
+import { FakeNode, readyWith } from "./testing/fake-node.ts";
 
 interface Write {
   readonly indexes: number[];

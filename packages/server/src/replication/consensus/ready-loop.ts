@@ -11,9 +11,9 @@ import {
   type Snapshot,
   type SoftState,
 } from "@kvorum/raft";
-import { serverLimits } from "../../shared/limits.js";
-import type { Proposer } from "./proposals/proposer.js";
-import type { ReadIndexQueue } from "./read-index.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { Proposer } from "./proposals/proposer.ts";
+import type { ReadIndexQueue } from "./read-index.ts";
 
 /** The log on disk; `Wal` implements it. */
 export interface LogWriter {

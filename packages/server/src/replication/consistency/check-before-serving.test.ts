@@ -1,6 +1,6 @@
 import type { Waiter } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { checkBeforeServing } from "./check-before-serving.js";
+import { checkBeforeServing } from "./check-before-serving.ts";
 
 test("a signal ends both the question to a peer and the own hash", async () => {
   const stop = new AbortController();

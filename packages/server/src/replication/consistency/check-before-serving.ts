@@ -1,10 +1,10 @@
 import { type ClusterId, type MemberId, waiterOf } from "@kvorum/base";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import { requestTimeoutMsOf } from "../../shared/timing.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import { checkInitially } from "./initial-check.js";
-import { askPeerHashes } from "./peer-hashes.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import { requestTimeoutMsOf } from "../../shared/timing.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import { checkInitially } from "./initial-check.ts";
+import { askPeerHashes } from "./peer-hashes.ts";
 
 /**
  * Runs etcd's InitialCorruptCheck, if that feature is on and the member has been started before.

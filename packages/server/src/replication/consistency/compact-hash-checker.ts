@@ -1,7 +1,7 @@
 import { hexId, type MainRevision, type MemberId } from "@kvorum/base";
 import type { RevisionHash } from "@kvorum/mvcc";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { AskPeerHashes, PeerHash } from "./peer-hashes.ts";
 
 export interface CompactHashCheckerOptions {
   readonly id: MemberId;

@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { Target } from "../peer/peer-client.js";
-import { CorruptionMonitor, type CorruptionMonitorOptions } from "./corruption-monitor.js";
-import { askPeerHashes } from "./peer-hashes.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import type { Target } from "../peer/peer-client.ts";
+import { CorruptionMonitor, type CorruptionMonitorOptions } from "./corruption-monitor.ts";
+import { askPeerHashes } from "./peer-hashes.ts";
 
 test("a stop ends the hash of a check under way", () => {
   const clock = new SimulatedClock();

@@ -8,13 +8,13 @@ import {
   type Timer,
   waiterOf,
 } from "@kvorum/base";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Consensus } from "../consensus/consensus.js";
-import { proposeOnce } from "../consensus/proposals/propose-once.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import { CompactHashChecker } from "./compact-hash-checker.js";
-import type { AskPeerHashes } from "./peer-hashes.js";
-import { checkPeriodically } from "./periodic-check.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import { proposeOnce } from "../consensus/proposals/propose-once.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import { CompactHashChecker } from "./compact-hash-checker.ts";
+import type { AskPeerHashes } from "./peer-hashes.ts";
+import { checkPeriodically } from "./periodic-check.ts";
 
 export interface CorruptionMonitorOptions {
   readonly id: MemberId;

@@ -1,12 +1,12 @@
 import { type MainRevision, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { Hashes, RevisionHash } from "@kvorum/mvcc";
 import { beforeEach, describe, expect, test } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { HashKvResult } from "../peer/peer-client.js";
-import { CompactHashChecker } from "./compact-hash-checker.js";
-import { checkInitially } from "./initial-check.js";
-import { askPeerHashes, type PeerHash } from "./peer-hashes.js";
-import { checkPeriodically } from "./periodic-check.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import type { HashKvResult } from "../peer/peer-client.ts";
+import { CompactHashChecker } from "./compact-hash-checker.ts";
+import { checkInitially } from "./initial-check.ts";
+import { askPeerHashes, type PeerHash } from "./peer-hashes.ts";
+import { checkPeriodically } from "./periodic-check.ts";
 
 const SELF: MemberId = 0xan;
 /** By member: what it returns for a revision. */

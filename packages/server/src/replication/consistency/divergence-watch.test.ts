@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { entryOf } from "../../data-dir/history/test-support.js";
-import { findOutvote, firstDifference } from "./divergence-watch.js";
+import { AppliedHistory } from "../../data-dir/history/applied-history.ts";
+import { entryOf } from "../../data-dir/history/test-support.ts";
+import { findOutvote, firstDifference } from "./divergence-watch.ts";
 
 const TERM_ENTRIES = 5_000;
 

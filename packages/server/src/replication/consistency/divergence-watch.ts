@@ -1,9 +1,9 @@
 import type { historypb } from "@kvorum/api";
 import { hexId, type LogIndex, type MemberId, REPAIR_MEMBER } from "@kvorum/base";
-import type { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { Logger } from "../../shared/observe/logger.js";
+import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 type Samples = readonly historypb.Sample[];
 

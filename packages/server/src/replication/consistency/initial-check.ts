@@ -1,7 +1,7 @@
 import { assert, goDuration, hexId, type MainRevision, type MemberId } from "@kvorum/base";
 import type { Hashes } from "@kvorum/mvcc";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { AskPeerHashes, PeerHash } from "./peer-hashes.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { AskPeerHashes, PeerHash } from "./peer-hashes.ts";
 
 export interface InitialCheckOptions {
   readonly id: MemberId;

@@ -1,7 +1,7 @@
 import { type ClusterId, hexId, type MainRevision, type MemberId, messageOf } from "@kvorum/base";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { HashKvResult, PeerClient } from "../peer/peer-client.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { HashKvResult, PeerClient } from "../peer/peer-client.ts";
 
 /** What another member returned when it was asked for the hash of a revision. */
 export interface PeerHash {

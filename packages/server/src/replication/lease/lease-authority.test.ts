@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { Consensus } from "../consensus/consensus.js";
-import { LeaseAuthority, type LeaseAuthorityParts } from "./lease-authority.js";
-import { LeaseForwarder } from "./lease-forwarder.js";
+import type { Consensus } from "../consensus/consensus.ts";
+import { LeaseAuthority, type LeaseAuthorityParts } from "./lease-authority.ts";
+import { LeaseForwarder } from "./lease-forwarder.ts";
 
 const TIMEOUT_MS = 7_000;
 

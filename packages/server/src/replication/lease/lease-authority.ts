@@ -1,13 +1,13 @@
 import { type ApiError, apiError } from "@kvorum/api";
 import type { Clock, LeaseId } from "@kvorum/base";
-import type { Waiter } from "../../shared/admission/work-queue.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Consensus } from "../consensus/consensus.js";
-import type { PeerTimeToLiveResponse } from "../peer/peer-host.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import { LeaseForwarder } from "./lease-forwarder.js";
-import { PrimaryLeases } from "./primary-leases.js";
+import type { Waiter } from "../../shared/admission/work-queue.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { PeerTimeToLiveResponse } from "../peer/peer-host.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import { LeaseForwarder } from "./lease-forwarder.ts";
+import { PrimaryLeases } from "./primary-leases.ts";
 
 /** @param outcome the granted TTL in seconds, 0 for a lease that is gone, or why nobody could say */
 export type RenewalDone = (outcome: number | ApiError) => void;

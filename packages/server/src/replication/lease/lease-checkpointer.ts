@@ -1,8 +1,8 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
-import { serverLimits } from "../../shared/limits.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Proposer } from "../consensus/proposals/proposer.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Proposer } from "../consensus/proposals/proposer.ts";
 
 /**
  * Feature LeaseCheckpoint: the leader records the remaining TTL of long leases in the Raft log, so

@@ -1,12 +1,12 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import { Proposer } from "../consensus/proposals/proposer.js";
-import { FakeNode } from "../consensus/testing/fake-node.js";
-import { LeaseExpirer } from "./lease-expirer.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import { Proposer } from "../consensus/proposals/proposer.ts";
+import { FakeNode } from "../consensus/testing/fake-node.ts";
+import { LeaseExpirer } from "./lease-expirer.ts";
 
 test.each([
   ["for a hand-over", 0],

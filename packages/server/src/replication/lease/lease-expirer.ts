@@ -1,11 +1,11 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import type { Clock, LeaseId, LogIndex, Term, Timer } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
-import { serverLimits } from "../../shared/limits.js";
-import type { AppliedResponse } from "../../state-machine/apply/applied-response.js";
-import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Proposer } from "../consensus/proposals/proposer.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { AppliedResponse } from "../../state-machine/apply/applied-response.ts";
+import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Proposer } from "../consensus/proposals/proposer.ts";
 
 type Node = Pick<RawNode, "isLeader" | "term" | "lastIndex" | "appliedIndex">;
 

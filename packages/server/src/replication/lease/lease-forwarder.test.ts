@@ -2,12 +2,12 @@ import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, expect, test } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { RENEWALS_PATH } from "../peer/codec/renewals-codec.js";
-import { PeerClient } from "../peer/peer-client.js";
-import { TestCluster } from "../peer/testing/test-cluster.js";
-import { LeaseForwarder } from "./lease-forwarder.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { RENEWALS_PATH } from "../peer/codec/renewals-codec.ts";
+import { PeerClient } from "../peer/peer-client.ts";
+import { TestCluster } from "../peer/testing/test-cluster.ts";
+import { LeaseForwarder } from "./lease-forwarder.ts";
 
 const cluster = new TestCluster();
 const servers: Server[] = [];

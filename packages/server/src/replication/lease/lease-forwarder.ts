@@ -7,13 +7,13 @@ import {
   Semaphore,
   type Waiter,
 } from "@kvorum/base";
-import { serverLimits } from "../../shared/limits.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { KeptConnections } from "../peer/http/dialer.js";
-import { UrlPicker } from "../peer/http/url-picker.js";
-import type { PeerClient, Target } from "../peer/peer-client.js";
-import type { PeerKeepAliveResponse, PeerTimeToLiveResponse } from "../peer/peer-host.js";
-import { RenewalBatches } from "./renewal-batches.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { KeptConnections } from "../peer/http/dialer.ts";
+import { UrlPicker } from "../peer/http/url-picker.ts";
+import type { PeerClient, Target } from "../peer/peer-client.ts";
+import type { PeerKeepAliveResponse, PeerTimeToLiveResponse } from "../peer/peer-host.ts";
+import { RenewalBatches } from "./renewal-batches.ts";
 
 export interface LeaseForwarderOptions {
   readonly peerClient: Pick<PeerClient, "renewLeases" | "leaseKeepAlive" | "leaseTimeToLive">;

@@ -2,14 +2,14 @@ import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { mvccLimits } from "@kvorum/mvcc";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { openContent } from "../../testing/open-content.js";
-import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import { Proposer } from "../consensus/proposals/proposer.js";
-import { ReadIndexQueue } from "../consensus/read-index.js";
-import { FakeNode } from "../consensus/testing/fake-node.js";
-import { LeaseExpirer } from "./lease-expirer.js";
-import { PrimaryLeases } from "./primary-leases.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import { Proposer } from "../consensus/proposals/proposer.ts";
+import { ReadIndexQueue } from "../consensus/read-index.ts";
+import { FakeNode } from "../consensus/testing/fake-node.ts";
+import { LeaseExpirer } from "./lease-expirer.ts";
+import { PrimaryLeases } from "./primary-leases.ts";
 
 const PAUSE_MS = 35_000;
 

@@ -1,10 +1,10 @@
 import { ApiError, etcdserverpb, ProposalField } from "@kvorum/api";
 import { type Clock, forEachInSlices, type LeaseId } from "@kvorum/base";
 import type { RenewCallback } from "@kvorum/mvcc";
-import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Consensus } from "../consensus/consensus.js";
-import type { PeerTimeToLiveResponse } from "../peer/peer-host.js";
+import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { PeerTimeToLiveResponse } from "../peer/peer-host.ts";
 
 const { LeaseCheckpointRequest } = etcdserverpb;
 

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import { RenewalBatches } from "./renewal-batches.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { RenewalBatches } from "./renewal-batches.ts";
 
 function batching() {
   const clock = new SimulatedClock();

@@ -1,5 +1,5 @@
 import type { Clock, LeaseId, Timer } from "@kvorum/base";
-import { serverLimits } from "../../shared/limits.js";
+import { serverLimits } from "../../shared/limits.ts";
 
 /** The TTL in seconds; 0: renew this lease on its own; undefined: the leader did not respond. */
 type Outcome = number | undefined;

@@ -2,12 +2,12 @@ import { historypb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { FUZZ_TIMEOUT_MS, fuzz } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
-import { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { HistoryBuilder, type Origin } from "../../data-dir/history/history.js";
-import type { EpochStore } from "../../data-dir/history/older-epochs.js";
-import { logOf } from "../../data-dir/history/test-support.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { HistoryGuard, type HistoryGuardOptions } from "./history-guard.js";
+import { AppliedHistory } from "../../data-dir/history/applied-history.ts";
+import { HistoryBuilder, type Origin } from "../../data-dir/history/history.ts";
+import type { EpochStore } from "../../data-dir/history/older-epochs.ts";
+import { logOf } from "../../data-dir/history/test-support.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { HistoryGuard, type HistoryGuardOptions } from "./history-guard.ts";
 
 const OURS = { 1: [0], 2: [0, 1, 2] };
 const OTHER = { 1: [0], 2: [0, 7, 8] };

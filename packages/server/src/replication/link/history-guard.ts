@@ -1,19 +1,19 @@
 import { historypb } from "@kvorum/api";
 import { hexId, type LogIndex, type MemberId, messageOf } from "@kvorum/base";
 import { MvccError } from "@kvorum/mvcc";
-import type { AppliedHistory } from "../../data-dir/history/applied-history.js";
-import { compareHistories } from "../../data-dir/history/compare-histories.js";
-import { type History, requireShort } from "../../data-dir/history/history.js";
-import { withOlderEpochs } from "../../data-dir/history/older-epochs.js";
-import type { Get } from "../../data-dir/position.js";
-import { FOUNDING_TERM } from "../../data-dir/wal/records.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import { hasPublished } from "../../shared/cluster/cluster-member.js";
-import type { Consensus } from "../consensus/consensus.js";
-import type { DivergenceWatch } from "../consistency/divergence-watch.js";
-import type { HistoryGate } from "../peer/history-gate.js";
-import { peerLimits } from "../peer/limits.js";
-import type { ReplicationOptions } from "../replication-options.js";
+import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
+import { compareHistories } from "../../data-dir/history/compare-histories.ts";
+import { type History, requireShort } from "../../data-dir/history/history.ts";
+import { withOlderEpochs } from "../../data-dir/history/older-epochs.ts";
+import type { Get } from "../../data-dir/position.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import { hasPublished } from "../../shared/cluster/cluster-member.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { DivergenceWatch } from "../consistency/divergence-watch.ts";
+import type { HistoryGate } from "../peer/history-gate.ts";
+import { peerLimits } from "../peer/limits.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
 
 export interface HistoryGuardOptions {
   readonly member: Pick<ReplicationOptions, "clock" | "logger" | "onFault">;

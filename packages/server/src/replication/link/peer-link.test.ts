@@ -1,10 +1,10 @@
 import { createMemoryEngine } from "@kvorum/backends";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
-import { bootOptions } from "../../boot/testing/boot-options.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { PeerTransport } from "../peer/peer-transport.js";
-import { PeerLink, type PeerLinkOptions } from "./peer-link.js";
+import { bootOptions } from "../../boot/testing/boot-options.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { PeerTransport } from "../peer/peer-transport.ts";
+import { PeerLink, type PeerLinkOptions } from "./peer-link.ts";
 
 afterEach(() => vi.restoreAllMocks());
 

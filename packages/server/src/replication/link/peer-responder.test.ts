@@ -2,9 +2,9 @@ import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { HashCaller } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
-import { enableUsers } from "../../testing/enable-users.js";
-import { openContent } from "../../testing/open-content.js";
-import { PeerResponder, type PeerResponderOptions, timedCaller } from "./peer-responder.js";
+import { enableUsers } from "../../testing/enable-users.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { PeerResponder, type PeerResponderOptions, timedCaller } from "./peer-responder.ts";
 
 test.each([
   [undefined, { kind: "failed", reason: "etcdserver: user name is empty" }],

@@ -9,14 +9,14 @@ import {
   rethrowInvariant,
 } from "@kvorum/base";
 import { type HashCaller, MvccError } from "@kvorum/mvcc";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { refuse } from "../../state-machine/auth/auth-applier.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Consensus } from "../consensus/consensus.js";
-import { PrimaryLeases } from "../lease/primary-leases.js";
-import { callerFor } from "../membership/conf-changes.js";
-import type { Membership } from "../membership/membership.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { refuse } from "../../state-machine/auth/auth-applier.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import { PrimaryLeases } from "../lease/primary-leases.ts";
+import { callerFor } from "../membership/conf-changes.ts";
+import type { Membership } from "../membership/membership.ts";
 import type {
   DowngradeEnabledResponse,
   HashAsker,
@@ -26,7 +26,7 @@ import type {
   PeerTimeToLiveResponse,
   PeerVersions,
   PromoteResponse,
-} from "../peer/peer-host.js";
+} from "../peer/peer-host.ts";
 
 /** The pace of a hash is judged after this. */
 const HASH_TRIAL_MS = 500;

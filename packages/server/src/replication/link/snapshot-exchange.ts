@@ -8,26 +8,26 @@ import {
 } from "@kvorum/base";
 import { checkedView } from "@kvorum/mvcc";
 import type { Message } from "@kvorum/raft";
-import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.js";
-import { endWith } from "../../data-dir/snapshot/end-with.js";
-import { type HeldStore, holdStore } from "../../data-dir/snapshot/hold-store.js";
-import { MEMBER_PATIENCE_MS } from "../../data-dir/snapshot/limits.js";
-import { RecordBound } from "../../data-dir/snapshot/record-bound.js";
-import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.js";
-import { type ArrivingStore, sendStore } from "../../data-dir/snapshot/send-store.js";
+import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.ts";
+import { endWith } from "../../data-dir/snapshot/end-with.ts";
+import { type HeldStore, holdStore } from "../../data-dir/snapshot/hold-store.ts";
+import { MEMBER_PATIENCE_MS } from "../../data-dir/snapshot/limits.ts";
+import { RecordBound } from "../../data-dir/snapshot/record-bound.ts";
+import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
+import { type ArrivingStore, sendStore } from "../../data-dir/snapshot/send-store.ts";
 import {
   type InstallContext,
   saveReceivedDatabase,
-} from "../../state-machine/store/install-snapshot.js";
-import { isCorruption } from "../../state-machine/store/is-corruption.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { ReceivedStores } from "../../state-machine/store/received-stores.js";
-import type { Consensus } from "../consensus/consensus.js";
-import { completeSnapshot } from "../consensus/log/complete-snapshot.js";
-import type { PeerTransport } from "../peer/peer-transport.js";
-import type { SnapshotForm } from "../peer/snapshot/snapshot-form.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import { SnapshotRetries } from "./snapshot-retries.js";
+} from "../../state-machine/store/install-snapshot.ts";
+import { isCorruption } from "../../state-machine/store/is-corruption.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { ReceivedStores } from "../../state-machine/store/received-stores.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import { completeSnapshot } from "../consensus/log/complete-snapshot.ts";
+import type { PeerTransport } from "../peer/peer-transport.ts";
+import type { SnapshotForm } from "../peer/snapshot/snapshot-form.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import { SnapshotRetries } from "./snapshot-retries.ts";
 
 export interface SnapshotExchangeOptions {
   readonly member: ReplicationOptions;

@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { SnapshotRetries } from "./snapshot-retries.js";
+import { SnapshotRetries } from "./snapshot-retries.ts";
 
 const TO = 2n;
 const SECOND_MS = 1_000;

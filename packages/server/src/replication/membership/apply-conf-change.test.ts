@@ -1,11 +1,11 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type ConfChange, ConfChangeType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { Cluster } from "../../shared/cluster/cluster.js";
-import { memberToJson } from "../../shared/cluster/cluster-member.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { openContent } from "../../testing/open-content.js";
-import { type ApplyConfChangeOptions, applyConfChange } from "./apply-conf-change.js";
+import { Cluster } from "../../shared/cluster/cluster.ts";
+import { memberToJson } from "../../shared/cluster/cluster-member.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { type ApplyConfChangeOptions, applyConfChange } from "./apply-conf-change.ts";
 
 test("a member that is refused does not become a voter of the core", async () => {
   const opened = await openContent(new SimulatedClock());

@@ -1,14 +1,14 @@
 import type { Clock, MemberId } from "@kvorum/base";
 import type { ConfChange } from "@kvorum/raft";
-import { writeConfState } from "../../data-dir/position.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import type { Consensus } from "../consensus/consensus.js";
-import type { Peers } from "../consensus/peers.js";
-import { changeMembers } from "./change-members.js";
-import type { ConfChanges } from "./conf-changes.js";
-import { logConfChange } from "./log-conf-change.js";
+import { writeConfState } from "../../data-dir/position.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { Peers } from "../consensus/peers.ts";
+import { changeMembers } from "./change-members.ts";
+import type { ConfChanges } from "./conf-changes.ts";
+import { logConfChange } from "./log-conf-change.ts";
 
 /** How long a removed member goes on. Source: etcd. */
 const REMOVED_STOP_DELAY_MS = 1_000;

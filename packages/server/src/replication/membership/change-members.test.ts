@@ -1,10 +1,10 @@
 import { nodeClock } from "@kvorum/base/node";
 import { type ConfChange, ConfChangeType } from "@kvorum/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Cluster } from "../../shared/cluster/cluster.js";
-import { memberToJson } from "../../shared/cluster/cluster-member.js";
-import { openContent } from "../../testing/open-content.js";
-import { changeMembers } from "./change-members.js";
+import { Cluster } from "../../shared/cluster/cluster.ts";
+import { memberToJson } from "../../shared/cluster/cluster-member.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { changeMembers } from "./change-members.ts";
 
 const LEARNERS_MAX = 1;
 

@@ -1,7 +1,7 @@
 import type { ApiErrorName } from "@kvorum/api";
 import { type ConfChange, ConfChangeType } from "@kvorum/raft";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import { type MemberJson, memberFromJson } from "../../shared/cluster/cluster-member.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import { type MemberJson, memberFromJson } from "../../shared/cluster/cluster-member.ts";
 
 /** What applying a conf change came to; a refused one is applied to the core with node id 0. */
 export type ConfChangeOutcome =

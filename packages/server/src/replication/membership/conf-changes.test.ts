@@ -7,10 +7,10 @@ import {
   type ProposalResult,
 } from "@kvorum/raft";
 import { beforeEach, expect, test } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import { FakeNode } from "../consensus/testing/fake-node.js";
-import { ConfChanges } from "./conf-changes.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import { FakeNode } from "../consensus/testing/fake-node.ts";
+import { ConfChanges } from "./conf-changes.ts";
 
 const TIMEOUT_MS = 7_000;
 

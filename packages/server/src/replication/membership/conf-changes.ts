@@ -1,9 +1,9 @@
 import { type ApiErrorName, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
 import { type ConfChange, ConfChangeType, type RawNode } from "@kvorum/raft";
-import { serverLimits } from "../../shared/limits.js";
-import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import type { ConfChangeOutcome } from "./change-members.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import type { ConfChangeOutcome } from "./change-members.ts";
 
 /** Who waits for a change; a gRPC call is one. */
 export interface Caller {

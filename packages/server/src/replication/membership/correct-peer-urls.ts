@@ -1,11 +1,11 @@
 import { ApiError } from "@kvorum/api";
 import { isPeerUrl, pause } from "@kvorum/base";
-import { hasPublished } from "../../shared/cluster/cluster-member.js";
-import { DEFAULT_PEER_URL } from "../../shared/config/settle-urls.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import { callerFor } from "./conf-changes.js";
-import type { JoinParts } from "./join/finish-join.js";
-import { joinTiming, WaitLog } from "./join/waiting.js";
+import { hasPublished } from "../../shared/cluster/cluster-member.ts";
+import { DEFAULT_PEER_URL } from "../../shared/config/settle-urls.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import { callerFor } from "./conf-changes.ts";
+import type { JoinParts } from "./join/finish-join.ts";
+import { joinTiming, WaitLog } from "./join/waiting.ts";
 
 interface Parts extends JoinParts {
   readonly member: ReplicationOptions & { readonly forceNewCluster?: boolean };

@@ -1,11 +1,11 @@
 import { SimulatedClock } from "@kvorum/base";
 import { MvccError } from "@kvorum/mvcc";
 import { beforeEach, describe, expect, test } from "vitest";
-import type { Cluster, DowngradeState } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { Downgrades } from "./downgrades.js";
-import { VersionMonitor } from "./version-monitor.js";
+import type { Cluster, DowngradeState } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { Downgrades } from "./downgrades.ts";
+import { VersionMonitor } from "./version-monitor.ts";
 
 const NONE: DowngradeState = { enabled: false, targetVersion: "" };
 const member = (id: bigint): ClusterMember => ({

@@ -1,8 +1,8 @@
 import { apiError } from "@kvorum/api";
 import { type Clock, rethrowInvariant, type Timer } from "@kvorum/base";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { Logger } from "../../shared/observe/logger.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 export interface DowngradesOptions {
   readonly cluster: Cluster;

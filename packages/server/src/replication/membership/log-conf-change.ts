@@ -1,8 +1,8 @@
 import { type ClusterId, hexId, type MemberId } from "@kvorum/base";
 import type { ConfChange } from "@kvorum/raft";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { ConfChangeOutcome } from "./change-members.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { ConfChangeOutcome } from "./change-members.ts";
 
 export interface AppliedConfChange {
   readonly change: ConfChange;

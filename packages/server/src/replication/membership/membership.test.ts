@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import type { ConfChanges } from "./conf-changes.js";
-import { Membership, type MembershipOptions } from "./membership.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import type { ConfChanges } from "./conf-changes.ts";
+import { Membership, type MembershipOptions } from "./membership.ts";
 
 const CALLER = { cancelled: false };
 const LEARNER = 4n;

@@ -1,14 +1,14 @@
 import { ApiError, type ApiErrorName, apiError, apiErrorText } from "@kvorum/api";
 import { type Clock, hexId, isPeerUrl, type MemberId, messageOf, utf8 } from "@kvorum/base";
 import { ConfChangeType, type RawNode } from "@kvorum/raft";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import { type ClusterMember, memberToJson } from "../../shared/cluster/cluster-member.js";
-import { memberId } from "../../shared/cluster/ids.js";
-import { parseListenUrls } from "../../shared/config/listen-url.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { Caller, ConfChanges } from "./conf-changes.js";
-import { promotionOf } from "./promotion.js";
-import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "./reconfiguration.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import { type ClusterMember, memberToJson } from "../../shared/cluster/cluster-member.ts";
+import { memberId } from "../../shared/cluster/ids.ts";
+import { parseListenUrls } from "../../shared/config/listen-url.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { Caller, ConfChanges } from "./conf-changes.ts";
+import { promotionOf } from "./promotion.ts";
+import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "./reconfiguration.ts";
 
 /** A learner may vote once it has this share of the leader's log. Source: etcd readyPercentThreshold. */
 const LEARNER_READY_SHARE = 0.9;

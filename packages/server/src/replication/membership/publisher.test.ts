@@ -1,11 +1,11 @@
 import { apiError, decodeProposal } from "@kvorum/api";
 import { InvariantError, SimulatedClock } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.js";
-import { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import { Proposer } from "../consensus/proposals/proposer.js";
-import { FakeNode } from "../consensus/testing/fake-node.js";
-import { Publisher } from "./publisher.js";
+import type { ProposalOwner } from "../../state-machine/apply/pending-proposals.ts";
+import { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import { Proposer } from "../consensus/proposals/proposer.ts";
+import { FakeNode } from "../consensus/testing/fake-node.ts";
+import { Publisher } from "./publisher.ts";
 
 const MEMBER = { id: 7n, name: "m7", clientUrls: ["http://c"] };
 /** Longer than the pause between two attempts. */

@@ -1,8 +1,8 @@
 import { ApiError, apiError, apiErrorText, raftinternalpb } from "@kvorum/api";
 import type { Clock, MemberId } from "@kvorum/base";
-import { NO_CLIENT_URL } from "../../shared/cluster/cluster-member.js";
-import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import type { Proposer } from "../consensus/proposals/proposer.js";
+import { NO_CLIENT_URL } from "../../shared/cluster/cluster-member.ts";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import type { Proposer } from "../consensus/proposals/proposer.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 

@@ -1,6 +1,6 @@
 import type { ApiErrorName } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
 
 /** What the strict checks look at: the members, and how long each has been connected. */
 export interface ClusterHealth {

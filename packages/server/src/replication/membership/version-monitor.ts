@@ -1,11 +1,11 @@
 import { type Clock, rethrowInvariant, type Timer } from "@kvorum/base";
 import { MvccError } from "@kvorum/mvcc";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { etcdVersion, majorMinor } from "../../shared/config/version.js";
-import { serverLimits } from "../../shared/limits.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { oneMinorBelow } from "./downgrades.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { etcdVersion, majorMinor } from "../../shared/config/version.ts";
+import { serverLimits } from "../../shared/limits.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { oneMinorBelow } from "./downgrades.ts";
 
 export interface VersionMonitorOptions {
   readonly cluster: Cluster;

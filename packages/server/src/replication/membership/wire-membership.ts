@@ -1,19 +1,19 @@
 import type { raftinternalpb } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import { etcdVersion } from "../../shared/config/version.js";
-import type { Consensus } from "../consensus/consensus.js";
-import type { Peers } from "../consensus/peers.js";
-import type { ProposalIds } from "../consensus/proposals/proposal-ids.js";
-import { proposeInternal } from "../consensus/proposals/propose-once.js";
-import type { ReplicationOptions } from "../replication-options.js";
-import { ConfChanges } from "./conf-changes.js";
-import { Downgrades } from "./downgrades.js";
-import { Membership } from "./membership.js";
-import { Publisher } from "./publisher.js";
-import type { ClusterHealth } from "./reconfiguration.js";
-import { VersionMonitor } from "./version-monitor.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import { etcdVersion } from "../../shared/config/version.ts";
+import type { Consensus } from "../consensus/consensus.ts";
+import type { Peers } from "../consensus/peers.ts";
+import type { ProposalIds } from "../consensus/proposals/proposal-ids.ts";
+import { proposeInternal } from "../consensus/proposals/propose-once.ts";
+import type { ReplicationOptions } from "../replication-options.ts";
+import { ConfChanges } from "./conf-changes.ts";
+import { Downgrades } from "./downgrades.ts";
+import { Membership } from "./membership.ts";
+import { Publisher } from "./publisher.ts";
+import type { ClusterHealth } from "./reconfiguration.ts";
+import { VersionMonitor } from "./version-monitor.ts";
 
 /** A member must have been connected this long to count. Source: etcd HealthInterval. */
 const HEALTH_INTERVAL_MS = 5_000;

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@kvorum/base";
-import { peerLimits } from "./limits.js";
+import { peerLimits } from "./limits.ts";
 
 export interface FirstResponseOptions {
   readonly clock: Clock;

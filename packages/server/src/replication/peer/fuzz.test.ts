@@ -4,15 +4,15 @@ import { WireError } from "@kvorum/api";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { type Entry, entryBytes, type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { createStreamDecoder } from "./codec/create-stream-codec.js";
-import { membersToJson, parseMembers } from "./codec/members-json.js";
-import { decodeMessage, encodeEntry, messageToBytes } from "./codec/message-codec.js";
-import type { StreamKind } from "./codec/stream-codec.js";
-import { SnapshotBody } from "./http/handlers/snapshot-body.js";
-import { readBody } from "./http/http-call.js";
-import { peerLimits } from "./limits.js";
-import { PeerError } from "./peer-error.js";
-import { appendOf, randomMessage } from "./testing/messages.js";
+import { createStreamDecoder } from "./codec/create-stream-codec.ts";
+import { membersToJson, parseMembers } from "./codec/members-json.ts";
+import { decodeMessage, encodeEntry, messageToBytes } from "./codec/message-codec.ts";
+import type { StreamKind } from "./codec/stream-codec.ts";
+import { SnapshotBody } from "./http/handlers/snapshot-body.ts";
+import { readBody } from "./http/http-call.ts";
+import { peerLimits } from "./limits.ts";
+import { PeerError } from "./peer-error.ts";
+import { appendOf, randomMessage } from "./testing/messages.ts";
 
 // What follows a snapshot's message is fuzzed in the package backends: boltfile/ and recordstream/.
 

@@ -1,8 +1,8 @@
 import { createServer, type RequestListener, type Server } from "node:http";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, describe, expect, it } from "vitest";
-import { PeerClient } from "./peer-client.js";
-import { TEST_CLUSTER_ID, TestCluster } from "./testing/test-cluster.js";
+import { PeerClient } from "./peer-client.ts";
+import { TEST_CLUSTER_ID, TestCluster } from "./testing/test-cluster.ts";
 
 const cluster = new TestCluster();
 const client = new PeerClient({ clock: nodeClock, electionTimeoutMs: 1000 });

@@ -10,10 +10,10 @@ import {
   parseGoBool,
 } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { DialTls } from "../../shared/tls/dial-tls.js";
-import { parseMembers } from "./codec/members-json.js";
-import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./codec/renewals-codec.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { DialTls } from "../../shared/tls/dial-tls.ts";
+import { parseMembers } from "./codec/members-json.ts";
+import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "./codec/renewals-codec.ts";
 import {
   type DonorResponse,
   decodeDonorResponse,
@@ -22,27 +22,27 @@ import {
   REPAIR_STORE_PATH,
   type RepairRequest,
   TICKET_HEADER,
-} from "./codec/repair-codec.js";
-import { firstResponse } from "./first-response.js";
-import { Dialer, type KeptConnections } from "./http/dialer.js";
-import { JOIN_PATH } from "./http/handlers/join-handlers.js";
-import { callPeer, type PeerResponse } from "./http/http-call.js";
+} from "./codec/repair-codec.ts";
+import { firstResponse } from "./first-response.ts";
+import { Dialer, type KeptConnections } from "./http/dialer.ts";
+import { JOIN_PATH } from "./http/handlers/join-handlers.ts";
+import { callPeer, type PeerResponse } from "./http/http-call.ts";
 import {
   headerOf,
   type LocalIdentity,
   parseHexId,
   requestHeaders,
   TIMEOUT_HEADER,
-} from "./http/peer-headers.js";
-import { peerLimits } from "./limits.js";
-import { PeerError } from "./peer-error.js";
+} from "./http/peer-headers.ts";
+import { peerLimits } from "./limits.ts";
+import { PeerError } from "./peer-error.ts";
 import type {
   PeerHashResponse,
   PeerKeepAliveResponse,
   PeerTimeToLiveResponse,
   PromoteResponse,
-} from "./peer-host.js";
-import { postStore, type StoreChunks } from "./snapshot/post-store.js";
+} from "./peer-host.ts";
+import { postStore, type StoreChunks } from "./snapshot/post-store.ts";
 
 export interface PeerClientOptions {
   readonly clock: Clock;

@@ -4,11 +4,11 @@ import { hexId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { messageToBytes } from "./codec/message-codec.js";
-import { frameMessage } from "./codec/message-stream-codec.js";
-import { ask } from "./testing/ask.js";
-import { messageOf } from "./testing/messages.js";
-import { TEST_CLUSTER_ID, TestCluster, type TestMember } from "./testing/test-cluster.js";
+import { messageToBytes } from "./codec/message-codec.ts";
+import { frameMessage } from "./codec/message-stream-codec.ts";
+import { ask } from "./testing/ask.ts";
+import { messageOf } from "./testing/messages.ts";
+import { TEST_CLUSTER_ID, TestCluster, type TestMember } from "./testing/test-cluster.ts";
 
 const cluster = new TestCluster();
 let one: TestMember;

@@ -3,10 +3,10 @@ import type { Coding } from "@kvorum/backends/recordstream";
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
 import type { Entry, Message } from "@kvorum/raft";
-import type { ArrivingStore } from "../../data-dir/snapshot/send-store.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { DonorResponse, RepairRequest } from "./codec/repair-codec.js";
-import type { HistoryGate } from "./history-gate.js";
+import type { ArrivingStore } from "../../data-dir/snapshot/send-store.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { DonorResponse, RepairRequest } from "./codec/repair-codec.ts";
+import type { HistoryGate } from "./history-gate.ts";
 
 /**
  * What a member does for the others, as its transport sees it. Methods that return a promise report

@@ -1,11 +1,11 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import type { Histogram } from "../../shared/observe/histogram.js";
-import type { Cell } from "../../shared/observe/labelled-counters.js";
+import type { Histogram } from "../../shared/observe/histogram.ts";
+import type { Cell } from "../../shared/observe/labelled-counters.ts";
 import {
   createLabelledFamilies,
   type LabelledFamilies,
   PeerHistograms,
-} from "../../shared/observe/labelled-families.js";
+} from "../../shared/observe/labelled-families.ts";
 
 /** The node's metrics for the traffic between members. */
 export interface PeerMetrics {

@@ -3,8 +3,8 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { MessageType } from "@kvorum/raft";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { messageOf } from "./testing/messages.js";
-import { TestCluster } from "./testing/test-cluster.js";
+import { messageOf } from "./testing/messages.ts";
+import { TestCluster } from "./testing/test-cluster.ts";
 
 test("a joining member, which refuses streams, counts as reachable until it is gone", async () => {
   const cluster = new TestCluster();

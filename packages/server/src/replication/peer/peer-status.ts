@@ -1,6 +1,6 @@
 import { type Clock, hexId, type MemberId } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { PeerCells } from "./peer-metrics.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { PeerCells } from "./peer-metrics.ts";
 
 /** What failed, for the log: "failed to dial 4f9d on stream Message (reason)". */
 export interface PeerFailure {

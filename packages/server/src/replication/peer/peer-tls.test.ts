@@ -8,21 +8,21 @@ import { fileURLToPath } from "node:url";
 import { nodeClock } from "@kvorum/base/node";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import type { TlsConfig } from "../../shared/config/config.js";
-import type { LogFields } from "../../shared/observe/logger.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { createDialTls } from "../../shared/tls/dial-tls.js";
-import type { HostResolver } from "../../shared/tls/san-check.js";
-import { createServerTls } from "../../shared/tls/server-tls.js";
-import { MUTUAL_TLS, SERVER_TLS, tlsFile } from "../../shared/tls/testing/test-tls.js";
-import { PeerClient } from "./peer-client.js";
-import { messageOf } from "./testing/messages.js";
+import type { TlsConfig } from "../../shared/config/config.ts";
+import type { LogFields } from "../../shared/observe/logger.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { createDialTls } from "../../shared/tls/dial-tls.ts";
+import type { HostResolver } from "../../shared/tls/san-check.ts";
+import { createServerTls } from "../../shared/tls/server-tls.ts";
+import { MUTUAL_TLS, SERVER_TLS, tlsFile } from "../../shared/tls/testing/test-tls.ts";
+import { PeerClient } from "./peer-client.ts";
+import { messageOf } from "./testing/messages.ts";
 import {
   areConnected,
   type LogLine,
   TestCluster,
   type TestMember,
-} from "./testing/test-cluster.js";
+} from "./testing/test-cluster.ts";
 
 const peerFile = (name: string) => fileURLToPath(new URL(`testdata/${name}`, import.meta.url));
 /** Clients of that authority have names that no address goes with; servers are for servers only. */

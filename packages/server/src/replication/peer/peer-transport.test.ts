@@ -3,16 +3,16 @@ import { createServer, type Server, Socket } from "node:net";
 import { equalBytes, hexId, SimulatedClock } from "@kvorum/base";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { testPort } from "../../process/listen/testing/test-port.js";
-import { createLabelledFamilies, PeerHistograms } from "../../shared/observe/labelled-families.js";
-import { peerLimits } from "./limits.js";
-import { appendOf, messageOf } from "./testing/messages.js";
+import { testPort } from "../../process/listen/testing/test-port.ts";
+import { createLabelledFamilies, PeerHistograms } from "../../shared/observe/labelled-families.ts";
+import { peerLimits } from "./limits.ts";
+import { appendOf, messageOf } from "./testing/messages.ts";
 import {
   areConnected,
   TEST_CLUSTER_ID,
   TestCluster,
   type TestMember,
-} from "./testing/test-cluster.js";
+} from "./testing/test-cluster.ts";
 
 const cluster = new TestCluster();
 const servers: { readonly server: Server; readonly sockets: Socket[] }[] = [];
@@ -155,7 +155,7 @@ describe("a lost stream", () => {
     const port = Number(new URL(one.url).port);
     one.listener.close();
     await expect.poll(() => areConnected([one, two])).toBe(false);
-    const { PeerListener } = await import("../../process/listen/peer-listener.js");
+    const { PeerListener } = await import("../../process/listen/peer-listener.ts");
     const again = new PeerListener(testPort({ address: { host: "127.0.0.1", port } }));
     await again.listen();
     again.serve(one.transport.handle);

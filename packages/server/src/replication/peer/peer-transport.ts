@@ -2,23 +2,23 @@ import type { RequestListener } from "node:http";
 import type { Coding } from "@kvorum/backends/recordstream";
 import { type Clock, type ClusterId, hexId, type MemberId, type Timer } from "@kvorum/base";
 import { isLocalType, type Message } from "@kvorum/raft";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { DialTls } from "../../shared/tls/dial-tls.js";
-import { EntriesEncoder } from "./codec/entries-encoder.js";
-import { Dialer } from "./http/dialer.js";
-import { createPeerHandler } from "./http/peer-handler.js";
-import type { LocalIdentity } from "./http/peer-headers.js";
-import { peerLimits } from "./limits.js";
-import { Peer, type PeerContext } from "./peer.js";
-import type { PeerHost } from "./peer-host.js";
-import { cellsOf, createUnreadMetrics, type PeerMetrics } from "./peer-metrics.js";
-import type { SnapshotContent } from "./snapshot/send-snapshot.js";
-import type { SnapshotForm } from "./snapshot/snapshot-form.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { DialTls } from "../../shared/tls/dial-tls.ts";
+import { EntriesEncoder } from "./codec/entries-encoder.ts";
+import { Dialer } from "./http/dialer.ts";
+import { createPeerHandler } from "./http/peer-handler.ts";
+import type { LocalIdentity } from "./http/peer-headers.ts";
+import { peerLimits } from "./limits.ts";
+import { Peer, type PeerContext } from "./peer.ts";
+import type { PeerHost } from "./peer-host.ts";
+import { cellsOf, createUnreadMetrics, type PeerMetrics } from "./peer-metrics.ts";
+import type { SnapshotContent } from "./snapshot/send-snapshot.ts";
+import type { SnapshotForm } from "./snapshot/snapshot-form.ts";
 import {
   defaultStreamTimeouts,
   linkHeartbeatMs,
   type StreamTimeouts,
-} from "./stream/stream-timeouts.js";
+} from "./stream/stream-timeouts.ts";
 
 export interface PeerTransportOptions {
   readonly memberId: MemberId;

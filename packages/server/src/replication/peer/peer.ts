@@ -3,28 +3,28 @@ import type { ServerResponse } from "node:http";
 import type { Coding } from "@kvorum/backends/recordstream";
 import { type Clock, hexId, type MemberId } from "@kvorum/base";
 import { type Message, MessageType, messageName } from "@kvorum/raft";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { EntriesEncoder } from "./codec/entries-encoder.js";
-import type { StreamKind } from "./codec/stream-codec.js";
-import type { Dialer } from "./http/dialer.js";
-import { headerOf, type LocalIdentity } from "./http/peer-headers.js";
-import { UrlPicker } from "./http/url-picker.js";
-import { peerLimits } from "./limits.js";
-import type { PeerHost } from "./peer-host.js";
-import type { PeerCells } from "./peer-metrics.js";
-import { PeerStatus } from "./peer-status.js";
-import { Pipeline } from "./pipeline.js";
-import { Prober } from "./prober.js";
-import { type SnapshotContent, sendSnapshot } from "./snapshot/send-snapshot.js";
-import type { SnapshotForm } from "./snapshot/snapshot-form.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { EntriesEncoder } from "./codec/entries-encoder.ts";
+import type { StreamKind } from "./codec/stream-codec.ts";
+import type { Dialer } from "./http/dialer.ts";
+import { headerOf, type LocalIdentity } from "./http/peer-headers.ts";
+import { UrlPicker } from "./http/url-picker.ts";
+import { peerLimits } from "./limits.ts";
+import type { PeerHost } from "./peer-host.ts";
+import type { PeerCells } from "./peer-metrics.ts";
+import { PeerStatus } from "./peer-status.ts";
+import { Pipeline } from "./pipeline.ts";
+import { Prober } from "./prober.ts";
+import { type SnapshotContent, sendSnapshot } from "./snapshot/send-snapshot.ts";
+import type { SnapshotForm } from "./snapshot/snapshot-form.ts";
 import {
   NumberedProposals,
   ProposalReceipts,
   RECEIPT_HEADER,
-} from "./stream/numbered-proposals.js";
-import { StreamReader } from "./stream/stream-reader.js";
-import type { StreamTimeouts } from "./stream/stream-timeouts.js";
-import { StreamWriter } from "./stream/stream-writer.js";
+} from "./stream/numbered-proposals.ts";
+import { StreamReader } from "./stream/stream-reader.ts";
+import type { StreamTimeouts } from "./stream/stream-timeouts.ts";
+import { StreamWriter } from "./stream/stream-writer.ts";
 
 /** What all peers of a transport share. */
 export interface PeerContext {

@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 import { MessageType } from "@kvorum/raft";
 import { expect, test, vi } from "vitest";
-import { Pipeline, type PipelineOptions } from "./pipeline.js";
-import { messageOf } from "./testing/messages.js";
+import { Pipeline, type PipelineOptions } from "./pipeline.ts";
+import { messageOf } from "./testing/messages.ts";
 
 test.each([false, true])(
   "a failed post takes a peer down, unless streams stand: %s",

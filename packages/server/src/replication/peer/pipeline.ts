@@ -1,14 +1,14 @@
 import { hexId, type MemberId, messageOf } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
-import type { Logger } from "../../shared/observe/logger.js";
-import { messageToBytes, sizeMessage } from "./codec/message-codec.js";
-import { KeptConnections } from "./http/dialer.js";
-import { callPeer, type PeerResponse } from "./http/http-call.js";
-import { headerOf, type LocalIdentity, preconditionText } from "./http/peer-headers.js";
-import { type PeerRoute, routeHeaders } from "./http/peer-route.js";
-import { peerLimits } from "./limits.js";
-import { PeerError } from "./peer-error.js";
-import type { PeerHost } from "./peer-host.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { messageToBytes, sizeMessage } from "./codec/message-codec.ts";
+import { KeptConnections } from "./http/dialer.ts";
+import { callPeer, type PeerResponse } from "./http/http-call.ts";
+import { headerOf, type LocalIdentity, preconditionText } from "./http/peer-headers.ts";
+import { type PeerRoute, routeHeaders } from "./http/peer-route.ts";
+import { peerLimits } from "./limits.ts";
+import { PeerError } from "./peer-error.ts";
+import type { PeerHost } from "./peer-host.ts";
 
 export interface PipelineOptions extends PeerRoute {
   readonly host: PeerHost;

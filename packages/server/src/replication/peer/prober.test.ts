@@ -2,11 +2,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { Dialer } from "./http/dialer.js";
-import { peerLimits } from "./limits.js";
-import { Prober, type ProberOptions } from "./prober.js";
-import { RecordingHost } from "./testing/recording-host.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { Dialer } from "./http/dialer.ts";
+import { peerLimits } from "./limits.ts";
+import { Prober, type ProberOptions } from "./prober.ts";
+import { RecordingHost } from "./testing/recording-host.ts";
 
 test("probes share a connection, and one that the far end just closes is no failure", async () => {
   const clock = new SimulatedClock();

@@ -1,13 +1,13 @@
 import { type Clock, goDuration, hexId, type MemberId, messageOf, type Timer } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import { HISTORY_HEADER } from "./history-gate.js";
-import { type Dialer, KeptConnections } from "./http/dialer.js";
-import { callPeer } from "./http/http-call.js";
-import { headerOf } from "./http/peer-headers.js";
-import { type PeerRoute, routeHeaders } from "./http/peer-route.js";
-import { peerLimits } from "./limits.js";
-import { PeerError } from "./peer-error.js";
-import type { PeerCells } from "./peer-metrics.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { HISTORY_HEADER } from "./history-gate.ts";
+import { type Dialer, KeptConnections } from "./http/dialer.ts";
+import { callPeer } from "./http/http-call.ts";
+import { headerOf } from "./http/peer-headers.ts";
+import { type PeerRoute, routeHeaders } from "./http/peer-route.ts";
+import { peerLimits } from "./limits.ts";
+import { PeerError } from "./peer-error.ts";
+import type { PeerCells } from "./peer-metrics.ts";
 
 export interface ProberOptions extends Pick<PeerRoute, "local" | "history"> {
   readonly peerId: MemberId;

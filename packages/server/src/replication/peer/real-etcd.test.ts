@@ -3,13 +3,13 @@ import { nodeClock } from "@kvorum/base/node";
 import { reserveUrl } from "@kvorum/base/testing";
 import { type Message, MessageType } from "@kvorum/raft";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { findEtcd } from "../../testing/find-etcd.js";
-import { frameMessage } from "./codec/message-stream-codec.js";
-import { PeerClient, type RemoteCluster } from "./peer-client.js";
-import { ask } from "./testing/ask.js";
-import { messageOf } from "./testing/messages.js";
-import { RealEtcd } from "./testing/real-etcd.js";
-import { TestCluster } from "./testing/test-cluster.js";
+import { findEtcd } from "../../testing/find-etcd.ts";
+import { frameMessage } from "./codec/message-stream-codec.ts";
+import { PeerClient, type RemoteCluster } from "./peer-client.ts";
+import { ask } from "./testing/ask.ts";
+import { messageOf } from "./testing/messages.ts";
+import { RealEtcd } from "./testing/real-etcd.ts";
+import { TestCluster } from "./testing/test-cluster.ts";
 
 const found = findEtcd();
 if (found === undefined) {

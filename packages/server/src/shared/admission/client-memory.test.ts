@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { serverLimits } from "../limits.js";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { ClientMemory } from "./client-memory.js";
+import { serverLimits } from "../limits.ts";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import { ClientMemory } from "./client-memory.ts";
 
 function memoryOf(bytesMax: number) {
   const clock = new SimulatedClock();

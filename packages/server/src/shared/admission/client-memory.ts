@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import { serverLimits } from "../limits.js";
+import { serverLimits } from "../limits.ts";
 
 /** What clients keep on a member's heap for as long as they like. */
 export const HOLDINGS = ["connections", "calls", "watchers", "leases"] as const;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { FairQueue } from "./fair-queue.js";
+import { FairQueue } from "./fair-queue.ts";
 
 const [busy, calm] = [{}, {}];
 

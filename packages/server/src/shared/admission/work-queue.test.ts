@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import type { SendBufferState } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { WorkQueue } from "./work-queue.js";
+import { WorkQueue } from "./work-queue.ts";
 
 const caller = (peer: object = {}) => ({ peer, cancelled: false });
 

@@ -1,6 +1,6 @@
 import { type Clock, QueueMeter, type QueueName } from "@kvorum/base";
 import type { SendBufferState } from "@kvorum/grpc";
-import { FairQueue } from "./fair-queue.js";
+import { FairQueue } from "./fair-queue.ts";
 
 /** The call for which work is done. */
 export interface Waiter {

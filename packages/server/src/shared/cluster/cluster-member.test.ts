@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { memberFromJson, memberToJson } from "./cluster-member.js";
+import { memberFromJson, memberToJson } from "./cluster-member.ts";
 
 describe("a member's JSON", () => {
   test("is etcd's, with the id as a decimal number above 2^53 and empty fields left out", () => {

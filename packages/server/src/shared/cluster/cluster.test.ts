@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, expect, test } from "vitest";
-import type { OpenedStore } from "../../state-machine/store/open-store.js";
-import { openContent } from "../../testing/open-content.js";
-import { Cluster } from "./cluster.js";
+import type { OpenedStore } from "../../state-machine/store/open-store.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { Cluster } from "./cluster.ts";
 
 let opened: OpenedStore;
 let cluster: Cluster;

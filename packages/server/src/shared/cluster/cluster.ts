@@ -1,6 +1,6 @@
 import { type ClusterId, hexId, type MemberId, utf8 } from "@kvorum/base";
 import { type BufferedStore, decodeStored } from "@kvorum/mvcc";
-import { type ClusterMember, memberFromJson, memberToJson } from "./cluster-member.js";
+import { type ClusterMember, memberFromJson, memberToJson } from "./cluster-member.ts";
 
 const REMOVED = utf8("removed");
 const CLUSTER_VERSION_KEY = utf8("clusterVersion");

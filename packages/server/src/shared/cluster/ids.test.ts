@@ -1,6 +1,6 @@
 import { hexId } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { clusterId, memberId } from "./ids.js";
+import { clusterId, memberId } from "./ids.ts";
 
 describe("ids that etcd computed", () => {
   test("of two members and their cluster", () => {

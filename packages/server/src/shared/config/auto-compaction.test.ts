@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { readAutoCompaction } from "./auto-compaction.js";
+import { readAutoCompaction } from "./auto-compaction.ts";
 
 describe("--auto-compaction-retention", () => {
   it.each([

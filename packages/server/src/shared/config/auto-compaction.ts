@@ -1,5 +1,5 @@
 import { goQuote, parseGoDuration } from "@kvorum/base";
-import type { AutoCompaction } from "./config.js";
+import type { AutoCompaction } from "./config.ts";
 
 export interface ConfigProblem {
   readonly kind: "error";

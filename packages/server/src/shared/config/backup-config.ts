@@ -1,6 +1,6 @@
 import { goDuration, goQuote, parseDurationWithDays } from "@kvorum/base";
-import type { ConfigProblem } from "./auto-compaction.js";
-import type { FlagValues } from "./flag-value.js";
+import type { ConfigProblem } from "./auto-compaction.ts";
+import type { FlagValues } from "./flag-value.ts";
 
 /** The flags of continuous backup. The URL and the files are checked when the node starts. */
 export interface BackupConfig {

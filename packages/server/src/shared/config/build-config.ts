@@ -1,13 +1,13 @@
-import { requestTimeoutMsOf } from "../timing.js";
-import { type ConfigProblem, readAutoCompaction } from "./auto-compaction.js";
-import { readBackupConfig } from "./backup-config.js";
-import type { Config, DiscoveryConfig, LoggingConfig, TlsConfig, TlsVersion } from "./config.js";
-import { readDiagnosticsConfig } from "./diagnostics-config.js";
-import type { FlagValues } from "./flag-value.js";
-import type { FlagName } from "./flags.js";
-import { configLimits } from "./limits.js";
-import type { ListenUrl } from "./listen-url.js";
-import type { SettingSource } from "./sources/setting-source.js";
+import { requestTimeoutMsOf } from "../timing.ts";
+import { type ConfigProblem, readAutoCompaction } from "./auto-compaction.ts";
+import { readBackupConfig } from "./backup-config.ts";
+import type { Config, DiscoveryConfig, LoggingConfig, TlsConfig, TlsVersion } from "./config.ts";
+import { readDiagnosticsConfig } from "./diagnostics-config.ts";
+import type { FlagValues } from "./flag-value.ts";
+import type { FlagName } from "./flags.ts";
+import { configLimits } from "./limits.ts";
+import type { ListenUrl } from "./listen-url.ts";
+import type { SettingSource } from "./sources/setting-source.ts";
 
 /** What is decided outside of the plain flags. */
 export interface Settled {

@@ -1,7 +1,7 @@
-import type { BackupConfig } from "./backup-config.js";
-import type { FeatureGates } from "./feature-gates.js";
-import type { ListenUrl } from "./listen-url.js";
-import type { SettingSource } from "./sources/setting-source.js";
+import type { BackupConfig } from "./backup-config.ts";
+import type { FeatureGates } from "./feature-gates.ts";
+import type { ListenUrl } from "./listen-url.ts";
+import type { SettingSource } from "./sources/setting-source.ts";
 
 /**
  * The configuration of a node: checked, defaults filled in, deeply frozen. What a member takes has

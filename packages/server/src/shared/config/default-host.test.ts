@@ -1,7 +1,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import os from "node:os";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { addressOfInterface } from "./default-host.js";
+import { addressOfInterface } from "./default-host.ts";
 
 test("a process that may not list its interfaces has no default host", () => {
   const list = vi.spyOn(os, "networkInterfaces").mockImplementation(() => {

@@ -1,8 +1,8 @@
 import { goQuote } from "@kvorum/base";
-import type { ConfigProblem } from "./auto-compaction.js";
-import type { DiagnosticsConfig, TracingConfig } from "./config.js";
-import type { FlagValues } from "./flag-value.js";
-import { parseRotation } from "./log-config.js";
+import type { ConfigProblem } from "./auto-compaction.ts";
+import type { DiagnosticsConfig, TracingConfig } from "./config.ts";
+import type { FlagValues } from "./flag-value.ts";
+import { parseRotation } from "./log-config.ts";
 
 const MILLION = 1_000_000;
 /** etcd's text, with its typo. */

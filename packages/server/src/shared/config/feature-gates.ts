@@ -1,5 +1,5 @@
 import { parseGoBool } from "@kvorum/base";
-import type { FlagStatus } from "./flags.js";
+import type { FlagStatus } from "./flags.ts";
 
 export type GateStage = "ALPHA" | "BETA";
 

@@ -6,9 +6,9 @@ import {
   parseGoInteger,
   unreachable,
 } from "@kvorum/base";
-import { type FeatureGates, parseFeatureGates, withDefaultGates } from "./feature-gates.js";
-import { type Flag, type FlagName, type FlagType, flagNamed, flags } from "./flags.js";
-import { type ListenUrl, parseListenUrls } from "./listen-url.js";
+import { type FeatureGates, parseFeatureGates, withDefaultGates } from "./feature-gates.ts";
+import { type Flag, type FlagName, type FlagType, flagNamed, flags } from "./flags.ts";
+import { type ListenUrl, parseListenUrls } from "./listen-url.ts";
 
 /** A duration is in nanoseconds, exactly as in Go; `FlagValues.durationMs` converts. */
 export type FlagValue =

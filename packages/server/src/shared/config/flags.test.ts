@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { defaultInterface, detectDefaultHost } from "./default-host.js";
-import { FlagValues } from "./flag-value.js";
-import { flags } from "./flags.js";
-import { opensslCiphers, unknownCipherSuite } from "./tls-names.js";
+import { defaultInterface, detectDefaultHost } from "./default-host.ts";
+import { FlagValues } from "./flag-value.ts";
+import { flags } from "./flags.ts";
+import { opensslCiphers, unknownCipherSuite } from "./tls-names.ts";
 
 describe("the table of flags", () => {
   it("names each flag and each YAML key once, with a default of its own type", () => {

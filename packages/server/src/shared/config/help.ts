@@ -1,6 +1,6 @@
-import { gates } from "./feature-gates.js";
-import { type Flag, flags, type Section } from "./flags.js";
-import { environmentName } from "./sources/environment.js";
+import { gates } from "./feature-gates.ts";
+import { type Flag, flags, type Section } from "./flags.ts";
+import { environmentName } from "./sources/environment.ts";
 
 /** In the order of `--help`, which leaves out the flags of etcd 2 in "Legacy". */
 export const SECTIONS: readonly Section[] = [

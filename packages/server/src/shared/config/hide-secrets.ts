@@ -1,5 +1,5 @@
 import { shownBackend } from "@kvorum/backends";
-import { type Flag, findFlag } from "./flags.js";
+import { type Flag, findFlag } from "./flags.ts";
 
 /** A command line as anybody may see it: secret values are "(hidden)". */
 export function hideSecrets(argv: readonly string[]): readonly string[] {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { parseInitialCluster, verifyBootstrap, verifyJoin } from "./initial-cluster.js";
-import { parseListenUrls } from "./listen-url.js";
+import { parseInitialCluster, verifyBootstrap, verifyJoin } from "./initial-cluster.ts";
+import { parseListenUrls } from "./listen-url.ts";
 
 function settings(name: string, cluster: string, advertised: string) {
   const parsed = parseInitialCluster(cluster);

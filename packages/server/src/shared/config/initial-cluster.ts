@@ -1,5 +1,5 @@
 import { goQuote } from "@kvorum/base";
-import { type ListenUrl, parseListenUrls } from "./listen-url.js";
+import { type ListenUrl, parseListenUrls } from "./listen-url.ts";
 
 /** Member name -> its peer URLs. */
 export type InitialCluster = ReadonlyMap<string, readonly string[]>;

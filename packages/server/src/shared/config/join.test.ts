@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { hrefsOf } from "./listen-url.js";
-import { parseConfig } from "./parse-config.js";
-import { readProgramOptions } from "./sources/program-options.js";
+import { hrefsOf } from "./listen-url.ts";
+import { parseConfig } from "./parse-config.ts";
+import { readProgramOptions } from "./sources/program-options.ts";
 
 const [A, B] = ["http://10.0.0.1:2380", "http://10.0.0.2:2380"];
 

@@ -1,7 +1,7 @@
 import { thisBuild } from "@kvorum/base/node";
 import { describe, expect, it } from "vitest";
-import type { Config } from "./config.js";
-import { type ParseInput, type ParseResult, parseConfig } from "./parse-config.js";
+import type { Config } from "./config.ts";
+import { type ParseInput, type ParseResult, parseConfig } from "./parse-config.ts";
 
 function parse(argv: readonly string[], rest: Partial<ParseInput> = {}): ParseResult {
   const readFile = (path: string) => {

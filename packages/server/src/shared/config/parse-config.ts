@@ -1,23 +1,23 @@
 import { goQuote, hasLostBytes } from "@kvorum/base";
-import type { Config, LoggingConfig, LogLevel } from "./config.js";
-import type { FlagValues } from "./flag-value.js";
-import { flags } from "./flags.js";
-import { helpText, usageText } from "./help.js";
-import { hideSecrets } from "./hide-secrets.js";
-import type { LegacySetting } from "./legacy/legacy-flags.js";
-import { takeLegacyVariables, translateLegacy } from "./legacy/translate.js";
-import { configLimits } from "./limits.js";
-import { defaultLogging } from "./log-config.js";
-import type { Notice } from "./notice.js";
-import { settleConfig } from "./settle-config.js";
-import { parseConfigFile } from "./sources/config-file.js";
-import { applyEnvironment, type Environment, environmentNames } from "./sources/environment.js";
-import { ignoredInput, tinyDurations } from "./sources/ignored-input.js";
-import { findLostProtections, type Written } from "./sources/lost-protections.js";
-import { meantFlag, scanArguments } from "./sources/scan-arguments.js";
-import type { SettingSource } from "./sources/setting-source.js";
-import { ADVERTISE_MISSING } from "./validate.js";
-import { type Runtime, versionText } from "./version.js";
+import type { Config, LoggingConfig, LogLevel } from "./config.ts";
+import type { FlagValues } from "./flag-value.ts";
+import { flags } from "./flags.ts";
+import { helpText, usageText } from "./help.ts";
+import { hideSecrets } from "./hide-secrets.ts";
+import type { LegacySetting } from "./legacy/legacy-flags.ts";
+import { takeLegacyVariables, translateLegacy } from "./legacy/translate.ts";
+import { configLimits } from "./limits.ts";
+import { defaultLogging } from "./log-config.ts";
+import type { Notice } from "./notice.ts";
+import { settleConfig } from "./settle-config.ts";
+import { parseConfigFile } from "./sources/config-file.ts";
+import { applyEnvironment, type Environment, environmentNames } from "./sources/environment.ts";
+import { ignoredInput, tinyDurations } from "./sources/ignored-input.ts";
+import { findLostProtections, type Written } from "./sources/lost-protections.ts";
+import { meantFlag, scanArguments } from "./sources/scan-arguments.ts";
+import type { SettingSource } from "./sources/setting-source.ts";
+import { ADVERTISE_MISSING } from "./validate.ts";
+import { type Runtime, versionText } from "./version.ts";
 
 export interface ParseInput {
   /** The arguments after the program's name. */

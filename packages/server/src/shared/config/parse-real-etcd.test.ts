@@ -1,10 +1,10 @@
 import { spawnSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { findEtcd } from "../../testing/find-etcd.js";
-import { findFlag, flags } from "./flags.js";
-import { parseConfig } from "./parse-config.js";
-import { environmentName } from "./sources/environment.js";
-import { usageErrorCases, verifyErrorCases } from "./testing/parse-error-cases.js";
+import { findEtcd } from "../../testing/find-etcd.ts";
+import { findFlag, flags } from "./flags.ts";
+import { parseConfig } from "./parse-config.ts";
+import { environmentName } from "./sources/environment.ts";
+import { usageErrorCases, verifyErrorCases } from "./testing/parse-error-cases.ts";
 
 const found = findEtcd();
 const etcd = found?.release === "3.7" ? found.path : undefined;

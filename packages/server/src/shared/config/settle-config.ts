@@ -1,17 +1,17 @@
 import { goQuote } from "@kvorum/base";
-import { buildConfig } from "./build-config.js";
-import type { Config, LoggingConfig } from "./config.js";
-import { dataDirOf, type FlagValues } from "./flag-value.js";
-import { flags } from "./flags.js";
-import { configLimits } from "./limits.js";
-import { defaultLogging, readLogConfig } from "./log-config.js";
-import type { Notice } from "./notice.js";
-import { settleUrls } from "./settle-urls.js";
-import { replacedValues } from "./sources/ignored-input.js";
-import type { SettingSource } from "./sources/setting-source.js";
-import { unknownCipherSuite } from "./tls-names.js";
-import { findUnenforced } from "./unenforced-protections.js";
-import { validate } from "./validate.js";
+import { buildConfig } from "./build-config.ts";
+import type { Config, LoggingConfig } from "./config.ts";
+import { dataDirOf, type FlagValues } from "./flag-value.ts";
+import { flags } from "./flags.ts";
+import { configLimits } from "./limits.ts";
+import { defaultLogging, readLogConfig } from "./log-config.ts";
+import type { Notice } from "./notice.ts";
+import { settleUrls } from "./settle-urls.ts";
+import { replacedValues } from "./sources/ignored-input.ts";
+import type { SettingSource } from "./sources/setting-source.ts";
+import { unknownCipherSuite } from "./tls-names.ts";
+import { findUnenforced } from "./unenforced-protections.ts";
+import { validate } from "./validate.ts";
 
 /** Where the values of the flags come from, as far as it matters for their meaning. */
 export interface ValuesOrigin {

@@ -1,6 +1,6 @@
-import type { FlagValues } from "./flag-value.js";
-import { isWildcard, type ListenUrl } from "./listen-url.js";
-import type { Notice } from "./notice.js";
+import type { FlagValues } from "./flag-value.ts";
+import { isWildcard, type ListenUrl } from "./listen-url.ts";
+import type { Notice } from "./notice.ts";
 
 export interface SettledUrls {
   /** As given, or the default; the text that conflicts with discovery. */

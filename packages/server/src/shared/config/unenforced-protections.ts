@@ -1,9 +1,9 @@
 // Settings of encryption and authentication that are read, but that others put out of force.
 import { isLoopbackHost } from "@kvorum/base";
-import type { FlagValues } from "./flag-value.js";
-import { type FlagName, flagNamed } from "./flags.js";
-import { configLimits } from "./limits.js";
-import { type ListenUrl, usesTls } from "./listen-url.js";
+import type { FlagValues } from "./flag-value.ts";
+import { type FlagName, flagNamed } from "./flags.ts";
+import { configLimits } from "./limits.ts";
+import { type ListenUrl, usesTls } from "./listen-url.ts";
 
 /** The flags of the client ports, or of the peer ports. */
 interface Side {

@@ -1,12 +1,12 @@
 import { isIP } from "node:net";
 import { goDuration, goQuote } from "@kvorum/base";
-import { changedGates, gates } from "./feature-gates.js";
-import type { FlagValues } from "./flag-value.js";
-import { type FlagName, flags } from "./flags.js";
-import { configLimits } from "./limits.js";
-import { isWildcard, type ListenUrl } from "./listen-url.js";
-import type { Notice } from "./notice.js";
-import { ignoredInput } from "./sources/ignored-input.js";
+import { changedGates, gates } from "./feature-gates.ts";
+import type { FlagValues } from "./flag-value.ts";
+import { type FlagName, flags } from "./flags.ts";
+import { configLimits } from "./limits.ts";
+import { isWildcard, type ListenUrl } from "./listen-url.ts";
+import type { Notice } from "./notice.ts";
+import { ignoredInput } from "./sources/ignored-input.ts";
 
 /** What the checks look at beside the flags themselves. */
 export interface Draft {

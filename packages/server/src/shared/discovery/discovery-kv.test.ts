@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import type { ClientOptions } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { type RunningNode, startNode } from "../../process/serve/start-node.js";
-import { parseConfig } from "../config/parse-config.js";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { type DiscoveryKv, openEtcdKv } from "./discovery-kv.js";
-import { joinDiscovery } from "./join-discovery.js";
+import { type RunningNode, startNode } from "../../process/serve/start-node.ts";
+import { parseConfig } from "../config/parse-config.ts";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import { type DiscoveryKv, openEtcdKv } from "./discovery-kv.ts";
+import { joinDiscovery } from "./join-discovery.ts";
 
 const START_MS = 60_000;
 let directory: string;

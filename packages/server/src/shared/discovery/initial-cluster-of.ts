@@ -1,7 +1,7 @@
 import { nodeClock } from "@kvorum/base/node";
 import type { TlsOptions } from "@kvorum/client";
-import { memberId } from "../cluster/ids.js";
-import type { Config, DiscoveryService } from "../config/config.js";
+import { memberId } from "../cluster/ids.ts";
+import type { Config, DiscoveryService } from "../config/config.ts";
 import {
   type BootstrapSettings,
   formatInitialCluster,
@@ -9,15 +9,15 @@ import {
   parseInitialCluster,
   verifyBootstrap,
   verifyJoin,
-} from "../config/initial-cluster.js";
-import type { Logger } from "../observe/logger.js";
-import { readPemFile } from "../tls/watched-files.js";
-import { openEtcdKv } from "./discovery-kv.js";
-import { type JoinDiscoveryOptions, joinDiscovery } from "./join-discovery.js";
-import { discoveryLimits } from "./limits.js";
-import { nodeDns } from "./node-dns.js";
-import { clusterFromSrv } from "./srv-cluster.js";
-import { findUrlMismatch, type NameLookup } from "./url-mismatch.js";
+} from "../config/initial-cluster.ts";
+import type { Logger } from "../observe/logger.ts";
+import { readPemFile } from "../tls/watched-files.ts";
+import { openEtcdKv } from "./discovery-kv.ts";
+import { type JoinDiscoveryOptions, joinDiscovery } from "./join-discovery.ts";
+import { discoveryLimits } from "./limits.ts";
+import { nodeDns } from "./node-dns.ts";
+import { clusterFromSrv } from "./srv-cluster.ts";
+import { findUrlMismatch, type NameLookup } from "./url-mismatch.ts";
 
 /**
  * The first configuration of a cluster, as it was given or as discovery finds it.

@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import type { DiscoveryKv } from "./discovery-kv.js";
-import { joinDiscovery } from "./join-discovery.js";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import type { DiscoveryKv } from "./discovery-kv.ts";
+import { joinDiscovery } from "./join-discovery.ts";
 
 const PREFIX = "/_etcd/registry/tok";
 const SIZE_KEY = `${PREFIX}/_config/size`;

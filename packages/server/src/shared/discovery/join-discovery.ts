@@ -1,8 +1,8 @@
 import { type Clock, goDuration, hexId, type MemberId, messageOf, pause } from "@kvorum/base";
-import { parseInitialCluster } from "../config/initial-cluster.js";
-import type { LogFields, Logger } from "../observe/logger.js";
-import type { DiscoveryKeyValue, DiscoveryKv } from "./discovery-kv.js";
-import { discoveryLimits } from "./limits.js";
+import { parseInitialCluster } from "../config/initial-cluster.ts";
+import type { LogFields, Logger } from "../observe/logger.ts";
+import type { DiscoveryKeyValue, DiscoveryKv } from "./discovery-kv.ts";
+import { discoveryLimits } from "./limits.ts";
 
 export interface JoinDiscoveryOptions {
   readonly kv: DiscoveryKv;

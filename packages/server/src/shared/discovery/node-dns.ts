@@ -1,6 +1,6 @@
 import { promises as dns } from "node:dns";
 import { isError, messageOf } from "@kvorum/base";
-import type { Dns } from "./dns.js";
+import type { Dns } from "./dns.ts";
 
 /** The system's resolver. */
 export const nodeDns: Dns = {

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { parseListenUrls } from "../config/listen-url.js";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import type { Dns, SrvRecord } from "./dns.js";
-import { clusterFromSrv } from "./srv-cluster.js";
+import { parseListenUrls } from "../config/listen-url.ts";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import type { Dns, SrvRecord } from "./dns.ts";
+import { clusterFromSrv } from "./srv-cluster.ts";
 
 const ADDRESSES: Readonly<Record<string, string>> = {
   "a.example.com": "10.0.0.1",

@@ -1,7 +1,7 @@
 import { messageOf } from "@kvorum/base";
-import type { ListenUrl } from "../config/listen-url.js";
-import type { Logger } from "../observe/logger.js";
-import type { Dns } from "./dns.js";
+import type { ListenUrl } from "../config/listen-url.ts";
+import type { Logger } from "../observe/logger.ts";
+import type { Dns } from "./dns.ts";
 
 export interface SrvClusterOptions {
   readonly dns: Dns;

@@ -1,8 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
-import { parseListenUrls } from "../config/listen-url.js";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { findUrlMismatch } from "./url-mismatch.js";
+import { parseListenUrls } from "../config/listen-url.ts";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import { findUrlMismatch } from "./url-mismatch.ts";
 
 const HOSTS: Readonly<Record<string, string>> = {
   "a.example": "10.0.0.1",

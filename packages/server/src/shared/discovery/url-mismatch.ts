@@ -1,9 +1,9 @@
 import type { Clock } from "@kvorum/base";
 import { goQuote } from "@kvorum/base";
-import type { ListenUrl } from "../config/listen-url.js";
-import type { Logger } from "../observe/logger.js";
-import type { Dns } from "./dns.js";
-import { discoveryLimits } from "./limits.js";
+import type { ListenUrl } from "../config/listen-url.ts";
+import type { Logger } from "../observe/logger.ts";
+import type { Dns } from "./dns.ts";
+import { discoveryLimits } from "./limits.ts";
 
 /** What the comparison needs to look up host names. */
 export interface NameLookup {

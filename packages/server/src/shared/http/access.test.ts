@@ -1,8 +1,8 @@
 import { createServer, request, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { Logger } from "../observe/logger.js";
-import { AccessControl, type AccessOptions } from "./access.js";
+import type { Logger } from "../observe/logger.ts";
+import { AccessControl, type AccessOptions } from "./access.ts";
 
 const silent = () => {};
 const LOGGER: Logger = { debug: silent, info: silent, warn: silent, error: silent, fatal: silent };

@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import type { Logger } from "../observe/logger.js";
-import { hostName, isOfBrowser, isOfOtherSite, namesThisMachine } from "./browser-request.js";
-import type { HttpRequest, HttpResponse } from "./handler.js";
-import { respondError } from "./respond.js";
+import type { Logger } from "../observe/logger.ts";
+import { hostName, isOfBrowser, isOfOtherSite, namesThisMachine } from "./browser-request.ts";
+import type { HttpRequest, HttpResponse } from "./handler.ts";
+import { respondError } from "./respond.ts";
 
 export interface AccessOptions {
   /**

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { HttpRequest } from "./handler.js";
+import type { HttpRequest } from "./handler.ts";
 
 /**
  * Whether a browser sent this for another site's web page. Browsers send the page's origin with

@@ -2,13 +2,13 @@ import { createServer, IncomingMessage, request, type Server, ServerResponse } f
 import { type AddressInfo, Socket } from "node:net";
 import { InvariantError } from "@kvorum/base";
 import { afterEach, describe, expect, it } from "vitest";
-import { createLabelledFamilies } from "../observe/labelled-families.js";
-import type { Logger } from "../observe/logger.js";
-import { type ClientHttpOptions, createClientHttp, createMetricsHttp } from "./client-http.js";
-import { processDebugVars } from "./debug-vars.js";
-import { serveHealth } from "./health.js";
-import type { NodeHealth } from "./node-health.js";
-import { findProbe, serveProbe } from "./probes.js";
+import { createLabelledFamilies } from "../observe/labelled-families.ts";
+import type { Logger } from "../observe/logger.ts";
+import { type ClientHttpOptions, createClientHttp, createMetricsHttp } from "./client-http.ts";
+import { processDebugVars } from "./debug-vars.ts";
+import { serveHealth } from "./health.ts";
+import type { NodeHealth } from "./node-health.ts";
+import { findProbe, serveProbe } from "./probes.ts";
 
 interface Received {
   readonly status: number;

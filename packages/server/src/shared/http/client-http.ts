@@ -1,18 +1,18 @@
 import { rethrowInvariant } from "@kvorum/base";
-import { METRICS_CONTENT_TYPE } from "../observe/metrics.js";
-import { AccessControl, type AccessOptions } from "./access.js";
-import { formatDebugVars } from "./debug-vars.js";
-import type { HttpHandler, HttpRequest, HttpResponse } from "./handler.js";
-import { type HealthOptions, serveHealth } from "./health.js";
-import { LargeRequests } from "./large-requests.js";
-import { findProbe, serveProbe } from "./probes.js";
+import { METRICS_CONTENT_TYPE } from "../observe/metrics.ts";
+import { AccessControl, type AccessOptions } from "./access.ts";
+import { formatDebugVars } from "./debug-vars.ts";
+import type { HttpHandler, HttpRequest, HttpResponse } from "./handler.ts";
+import { type HealthOptions, serveHealth } from "./health.ts";
+import { LargeRequests } from "./large-requests.ts";
+import { findProbe, serveProbe } from "./probes.ts";
 import {
   refuseUnlessGet,
   respond,
   respondCompressed,
   respondError,
   respondNotFound,
-} from "./respond.js";
+} from "./respond.ts";
 
 export interface ClientHttpOptions extends HealthOptions, AccessOptions {
   /**

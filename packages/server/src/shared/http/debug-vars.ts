@@ -1,5 +1,5 @@
 import { getHeapStatistics } from "node:v8";
-import { residentBytes } from "../observe/process-metrics.js";
+import { residentBytes } from "../observe/process-metrics.ts";
 
 /**
  * The endpoint /debug/vars in the layout of Go's expvar: one variable a line, sorted by name. A

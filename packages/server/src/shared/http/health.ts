@@ -1,9 +1,9 @@
 import { messageOf, rethrowInvariant } from "@kvorum/base";
-import type { LabelledFamilies } from "../observe/labelled-families.js";
-import type { Logger } from "../observe/logger.js";
-import type { HttpRequest, HttpResponse } from "./handler.js";
-import type { NodeHealth } from "./node-health.js";
-import { refuseUnlessGet, respond, respondError } from "./respond.js";
+import type { LabelledFamilies } from "../observe/labelled-families.ts";
+import type { Logger } from "../observe/logger.ts";
+import type { HttpRequest, HttpResponse } from "./handler.ts";
+import type { NodeHealth } from "./node-health.ts";
+import { refuseUnlessGet, respond, respondError } from "./respond.ts";
 
 export interface HealthOptions {
   readonly node: NodeHealth;

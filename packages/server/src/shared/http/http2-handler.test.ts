@@ -4,8 +4,8 @@ import { type AddressInfo, createServer } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
 import { GrpcServer } from "@kvorum/grpc";
 import { expect, onTestFinished, test } from "vitest";
-import type { HttpResponse } from "./handler.js";
-import { createHttp2Handler } from "./http2-handler.js";
+import type { HttpResponse } from "./handler.ts";
+import { createHttp2Handler } from "./http2-handler.ts";
 
 test("a response that is broken off is reset, since no length would show the client", async () => {
   let begun: HttpResponse | undefined;

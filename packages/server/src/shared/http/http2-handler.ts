@@ -1,7 +1,7 @@
 import { Readable } from "node:stream";
 import type { Clock } from "@kvorum/base";
 import type { Http2Exchange, Http2Handler } from "@kvorum/grpc";
-import type { HttpHandler, HttpResponse } from "./handler.js";
+import type { HttpHandler, HttpResponse } from "./handler.ts";
 
 /**
  * Serves the HTTP endpoints over HTTP/2, which curl, Prometheus and probes choose by ALPN wherever

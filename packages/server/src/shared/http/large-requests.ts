@@ -1,6 +1,6 @@
 import { REQUEST_BUDGET_TEXT } from "@kvorum/grpc";
-import type { HttpRequest, HttpResponse } from "./handler.js";
-import { respondError } from "./respond.js";
+import type { HttpRequest, HttpResponse } from "./handler.ts";
+import { respondError } from "./respond.ts";
 
 /** A smaller request is covered by the limit on connections. */
 const UNCOUNTED_BYTES_MAX = 2 * 1024;

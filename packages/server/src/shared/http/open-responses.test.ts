@@ -3,8 +3,8 @@ import type { ServerResponse } from "node:http";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { OpenResponses } from "./open-responses.js";
-import { createSocketHttp } from "./socket-http.js";
+import { OpenResponses } from "./open-responses.ts";
+import { createSocketHttp } from "./socket-http.ts";
 
 /** More than the system takes for a client that does not read. */
 const LONG = "x".repeat(32 * 1024 * 1024);

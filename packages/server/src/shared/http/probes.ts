@@ -1,7 +1,7 @@
 import { messageOf, rethrowInvariant } from "@kvorum/base";
-import type { HttpRequest, HttpResponse } from "./handler.js";
-import type { HealthOptions } from "./health.js";
-import { refuseUnlessGet, respondError } from "./respond.js";
+import type { HttpRequest, HttpResponse } from "./handler.ts";
+import type { HealthOptions } from "./health.ts";
+import { refuseUnlessGet, respondError } from "./respond.ts";
 
 type Check = (options: HealthOptions) => Promise<void>;
 

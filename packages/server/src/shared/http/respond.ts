@@ -1,5 +1,5 @@
 import { zlibCall } from "@kvorum/base/node";
-import type { HttpRequest, HttpResponse } from "./handler.js";
+import type { HttpRequest, HttpResponse } from "./handler.ts";
 
 /** Go's http.Error: plain text with a newline, and no guessing of another type by browsers. */
 export function respondError(response: HttpResponse, status: number, message: string): void {

@@ -1,8 +1,8 @@
 import type { ServerResponse } from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import { serverLimits } from "../limits.js";
-import { createSocketHttp } from "./socket-http.js";
+import { serverLimits } from "../limits.ts";
+import { createSocketHttp } from "./socket-http.ts";
 
 const ends: (() => void)[] = [];
 afterEach(() => {

@@ -6,7 +6,7 @@ import {
   type ServerResponse,
 } from "node:http";
 import { nodeClock } from "@kvorum/base/node";
-import { serverLimits } from "../limits.js";
+import { serverLimits } from "../limits.ts";
 
 /**
  * An HTTP/1.1 server for sockets that were accepted elsewhere: give it each with

@@ -1,4 +1,4 @@
-import type { HttpResponse } from "./handler.js";
+import type { HttpResponse } from "./handler.ts";
 
 /**
  * Writes a part of the body as one chunk of HTTP/1.1, as etcd does with each message of a stream. Clients

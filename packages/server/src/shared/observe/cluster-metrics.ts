@@ -1,5 +1,5 @@
 import { hexId, type MemberId } from "@kvorum/base";
-import type { Labels, MetricFamily } from "./metric-family.js";
+import type { Labels, MetricFamily } from "./metric-family.ts";
 
 /** The cluster as this member knows it; each is absent until the member has opened its store. */
 export interface ClusterFacts {

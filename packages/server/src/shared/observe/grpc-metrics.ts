@@ -1,5 +1,5 @@
-import { Histogram } from "./histogram.js";
-import { histogramSamples, type Labels, type MetricFamily, type Sample } from "./metric-family.js";
+import { Histogram } from "./histogram.ts";
+import { histogramSamples, type Labels, type MetricFamily, type Sample } from "./metric-family.ts";
 
 /** The part of a generated service definition that the metrics need. */
 export interface ServiceShape {

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DgramSocket } from "node-unix-socket";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Journal } from "./journal.js";
-import { journalSink } from "./open-sinks.js";
+import { Journal } from "./journal.ts";
+import { journalSink } from "./open-sinks.ts";
 
 const isLinux = process.platform === "linux";
 if (!isLinux) console.log("skipped: journald is Linux's");

@@ -3,7 +3,7 @@
 import { closeSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 import { linuxFunction } from "@kvorum/base/node";
-import { programName } from "./program-name.js";
+import { programName } from "./program-name.ts";
 
 export const JOURNAL_SOCKET = "/run/systemd/journal/socket";
 

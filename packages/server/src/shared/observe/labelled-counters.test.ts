@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { createLabelledFamilies, PeerHistograms } from "./labelled-families.js";
-import { observeLimits } from "./limits.js";
+import { createLabelledFamilies, PeerHistograms } from "./labelled-families.ts";
+import { observeLimits } from "./limits.ts";
 
 test("labels beyond the bound share one line, whoever makes them up", () => {
   const { peerReceiveFailures } = createLabelledFamilies();

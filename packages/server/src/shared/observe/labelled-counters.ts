@@ -1,5 +1,5 @@
-import { observeLimits } from "./limits.js";
-import type { Labels, MetricFamily, MetricType } from "./metric-family.js";
+import { observeLimits } from "./limits.ts";
+import type { Labels, MetricFamily, MetricType } from "./metric-family.ts";
 
 /** The labels of all that is beyond the bound. */
 export const OTHER = "other";

@@ -1,7 +1,7 @@
-import { exponentialBounds, Histogram } from "./histogram.js";
-import { LabelledCounters, OTHER } from "./labelled-counters.js";
-import { observeLimits } from "./limits.js";
-import { histogramSamples, type MetricFamily } from "./metric-family.js";
+import { exponentialBounds, Histogram } from "./histogram.ts";
+import { LabelledCounters, OTHER } from "./labelled-counters.ts";
+import { observeLimits } from "./limits.ts";
+import { histogramSamples, type MetricFamily } from "./metric-family.ts";
 
 const counter = (name: string, labels: readonly string[], help: string) =>
   new LabelledCounters({ name, help, type: "counter", labels });

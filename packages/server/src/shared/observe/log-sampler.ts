@@ -1,5 +1,5 @@
 import type { Clock } from "@kvorum/base";
-import { observeLimits } from "./limits.js";
+import { observeLimits } from "./limits.ts";
 
 interface Tally {
   second: number;

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { Clock } from "@kvorum/base";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { LoggingConfig } from "../config/config.js";
-import { createLogger } from "./logger.js";
+import type { LoggingConfig } from "../config/config.ts";
+import { createLogger } from "./logger.ts";
 
 const START_MS = Date.UTC(2026, 10, 22, 6, 31, 24, 701);
 

@@ -1,10 +1,10 @@
 import { type Clock, isError } from "@kvorum/base";
 import { withManualPaths, withSourceLines } from "@kvorum/base/node";
 import pino from "pino";
-import type { LoggingConfig, LogLevel } from "../config/config.js";
-import { LogSampler } from "./log-sampler.js";
-import type { LogSink } from "./log-sink.js";
-import { openSinks } from "./open-sinks.js";
+import type { LoggingConfig, LogLevel } from "../config/config.ts";
+import { LogSampler } from "./log-sampler.ts";
+import type { LogSink } from "./log-sink.ts";
+import { openSinks } from "./open-sinks.ts";
 
 const LOCATION = /([^/\\(]+[/\\][^/\\:]+:\d+)(?::\d+)?\)?$/;
 

@@ -1,5 +1,5 @@
 import type { Metric, Registry } from "prom-client";
-import type { Histogram } from "./histogram.js";
+import type { Histogram } from "./histogram.ts";
 
 export type MetricType = "counter" | "gauge" | "histogram";
 export type Labels = Readonly<Record<string, string>>;

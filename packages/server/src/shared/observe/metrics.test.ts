@@ -2,10 +2,10 @@ import { readFileSync } from "node:fs";
 import { etcdserverpb, healthpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, it } from "vitest";
-import { parseFeatureGates } from "../config/feature-gates.js";
-import { exponentialBounds, Histogram } from "./histogram.js";
-import { createMetrics, type Metrics, type NodeFacts } from "./metrics.js";
-import type { NodeStats } from "./node-stats.js";
+import { parseFeatureGates } from "../config/feature-gates.ts";
+import { exponentialBounds, Histogram } from "./histogram.ts";
+import { createMetrics, type Metrics, type NodeFacts } from "./metrics.ts";
+import type { NodeStats } from "./node-stats.ts";
 
 interface Line {
   readonly name: string;

@@ -8,24 +8,24 @@ import {
   type GateStage,
   gates,
   STAGE_OF_GROUP,
-} from "../config/feature-gates.js";
-import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.js";
-import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.js";
+} from "../config/feature-gates.ts";
+import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.ts";
+import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.ts";
 import {
   createLabelledFamilies,
   type LabelledFamilies,
   PeerHistograms,
-} from "./labelled-families.js";
-import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.js";
-import { type NodeStats, statFamilies } from "./node-stats.js";
-import { processFamilies } from "./process-metrics.js";
-import { type RepairFacts, repairFamilies } from "./repair-metrics.js";
-import { type BudgetUse, resourceFamilies } from "./resource-metrics.js";
+} from "./labelled-families.ts";
+import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.ts";
+import { type NodeStats, statFamilies } from "./node-stats.ts";
+import { processFamilies } from "./process-metrics.ts";
+import { type RepairFacts, repairFamilies } from "./repair-metrics.ts";
+import { type BudgetUse, resourceFamilies } from "./resource-metrics.ts";
 import {
   createServerHistograms,
   RequestHistograms,
   type ServerHistograms,
-} from "./server-histograms.js";
+} from "./server-histograms.ts";
 
 /** Facts that the metrics have as labels, in lines whose value is 1. */
 export interface NodeFacts extends RepairFacts, ClusterFacts {

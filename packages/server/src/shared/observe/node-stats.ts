@@ -1,4 +1,4 @@
-import type { MetricFamily, MetricType } from "./metric-family.js";
+import type { MetricFamily, MetricType } from "./metric-family.ts";
 
 /**
  * The single numbers of the metrics. The host fills them in from its parts' own counters when

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { defaultLogging } from "../config/log-config.js";
-import { observeLimits } from "./limits.js";
-import { descriptorSink, openSinks } from "./open-sinks.js";
+import { defaultLogging } from "../config/log-config.ts";
+import { observeLimits } from "./limits.ts";
+import { descriptorSink, openSinks } from "./open-sinks.ts";
 
 test("a reader that stands still is waited for once, and then gets whole lines again", () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-sink-"));

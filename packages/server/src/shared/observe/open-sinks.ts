@@ -1,11 +1,11 @@
 import { closeSync, constants, openSync, statSync, writeSync } from "node:fs";
 import type { Clock } from "@kvorum/base";
-import type { LoggingConfig } from "../config/config.js";
-import { JOURNAL_OUTPUT } from "../config/log-config.js";
-import { JOURNAL_SOCKET, Journal, journalEntry } from "./journal.js";
-import { observeLimits } from "./limits.js";
-import type { LogSink } from "./log-sink.js";
-import { RotatingFile } from "./rotating-file.js";
+import type { LoggingConfig } from "../config/config.ts";
+import { JOURNAL_OUTPUT } from "../config/log-config.ts";
+import { JOURNAL_SOCKET, Journal, journalEntry } from "./journal.ts";
+import { observeLimits } from "./limits.ts";
+import type { LogSink } from "./log-sink.ts";
+import { RotatingFile } from "./rotating-file.ts";
 
 const NEWLINE = 0x0a;
 const FILE_MODE = 0o600;

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from "vitest";
-import { processFamilies } from "./process-metrics.js";
+import { processFamilies } from "./process-metrics.ts";
 
 test("where the system does not tell the resident memory, only that line is missing", () => {
   const refuse = () => {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
-import type { MetricFamily, MetricType } from "./metric-family.js";
+import type { MetricFamily, MetricType } from "./metric-family.ts";
 
 /**
  * The process_* and os_* families, read from Node and, on Linux, from /proc; where there is none

@@ -1,4 +1,4 @@
-import type { Labels, MetricFamily } from "./metric-family.js";
+import type { Labels, MetricFamily } from "./metric-family.ts";
 
 /** Why a store is corrupt, is being repaired, or was; each is absent if it does not apply. */
 export interface RepairFacts {

@@ -1,6 +1,6 @@
 // Where work waits: queues, throttled jobs and memory budgets.
 import { queueTotals, throttledMs } from "@kvorum/base";
-import type { MetricFamily, MetricType } from "./metric-family.js";
+import type { MetricFamily, MetricType } from "./metric-family.ts";
 
 export interface BudgetUse {
   readonly name: string;

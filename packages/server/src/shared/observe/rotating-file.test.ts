@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { RotatingFile } from "./rotating-file.js";
+import { RotatingFile } from "./rotating-file.ts";
 
 test.each(["logs", "logs/a.log"])("the log goes on in a new file after %s was removed", (gone) => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-rotating-"));

@@ -19,8 +19,8 @@ import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
 import type { Clock } from "@kvorum/base";
 import { makeDirectorySync } from "@kvorum/base/node";
-import type { LogRotation } from "../config/config.js";
-import type { LogSink } from "./log-sink.js";
+import type { LogRotation } from "../config/config.ts";
+import type { LogSink } from "./log-sink.ts";
 
 export interface RotatingFileOptions {
   readonly path: string;

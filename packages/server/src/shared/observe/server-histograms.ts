@@ -1,6 +1,6 @@
 import type { StoreTimings } from "@kvorum/mvcc";
-import { exponentialBounds, Histogram } from "./histogram.js";
-import { histogramSamples, type MetricFamily } from "./metric-family.js";
+import { exponentialBounds, Histogram } from "./histogram.ts";
+import { histogramSamples, type MetricFamily } from "./metric-family.ts";
 
 const disk = exponentialBounds(0.001, { factor: 2, count: 14 });
 const fine = exponentialBounds(0.0001, { factor: 2, count: 20 });

@@ -8,11 +8,11 @@ import { lockDirectory } from "@kvorum/backends";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { TlsConfig } from "../config/config.js";
-import { parseListenUrls } from "../config/listen-url.js";
-import type { LogFields } from "../observe/logger.js";
-import { type AutoTlsOptions, settleAutoTls } from "./auto-tls.js";
-import { createServerTls } from "./server-tls.js";
+import type { TlsConfig } from "../config/config.ts";
+import { parseListenUrls } from "../config/listen-url.ts";
+import type { LogFields } from "../observe/logger.ts";
+import { type AutoTlsOptions, settleAutoTls } from "./auto-tls.ts";
+import { createServerTls } from "./server-tls.ts";
 
 const AUTO: TlsConfig = {
   certFile: undefined,

@@ -1,10 +1,10 @@
 import { dirname, join, resolve } from "node:path";
 import type { DirectoryLock } from "@kvorum/backends";
 import { type Clock, type FileSystem, syncPath } from "@kvorum/base";
-import type { TlsConfig } from "../config/config.js";
-import type { ListenUrl } from "../config/listen-url.js";
-import type { Logger } from "../observe/logger.js";
-import { generateCertificate } from "./generate-certificate.js";
+import type { TlsConfig } from "../config/config.ts";
+import type { ListenUrl } from "../config/listen-url.ts";
+import type { Logger } from "../observe/logger.ts";
+import { generateCertificate } from "./generate-certificate.ts";
 
 export interface AutoTlsOptions {
   readonly config: TlsConfig;

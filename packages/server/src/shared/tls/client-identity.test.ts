@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { DetailedPeerCertificate } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { ClientIdentityCheck } from "./client-identity.js";
-import { MUTUAL_TLS, tlsFile } from "./testing/test-tls.js";
+import { ClientIdentityCheck } from "./client-identity.ts";
+import { MUTUAL_TLS, tlsFile } from "./testing/test-tls.ts";
 
 const blocksOf = (name: string) =>
   readFileSync(tlsFile(name), "latin1").split(/(?=-----BEGIN)/) as [string, string, string, string];

@@ -2,14 +2,14 @@ import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { isSignedBy, matchesHost, parseAltNames, parseCertificates } from "@kvorum/base/node";
-import type { TlsConfig } from "../config/config.js";
+import type { TlsConfig } from "../config/config.ts";
 import {
   issuerOf,
   normalizeSerial,
   parseRevocationLists,
   type RevocationList,
-} from "./revocation-list.js";
-import { readConfiguredFile, readPemFile, WatchedFiles } from "./watched-files.js";
+} from "./revocation-list.ts";
+import { readConfiguredFile, readPemFile, WatchedFiles } from "./watched-files.ts";
 
 const REFUSED = "client certificate authentication failed";
 const UNVERIFIED_CHAIN =

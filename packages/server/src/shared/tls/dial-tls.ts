@@ -1,12 +1,12 @@
 import type { ConnectionOptions, DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { checkServerName, type DirectTrust, systemTrustContext } from "@kvorum/base/node";
-import type { TlsConfig } from "../config/config.js";
-import { opensslCiphers } from "../config/tls-names.js";
-import type { Logger } from "../observe/logger.js";
-import { checkedContext } from "./checked-context.js";
-import { ClientIdentityCheck } from "./client-identity.js";
-import { nodeVersion, warnOfOldFiles } from "./server-tls.js";
-import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
+import type { TlsConfig } from "../config/config.ts";
+import { opensslCiphers } from "../config/tls-names.ts";
+import type { Logger } from "../observe/logger.ts";
+import { checkedContext } from "./checked-context.ts";
+import { ClientIdentityCheck } from "./client-identity.ts";
+import { nodeVersion, warnOfOldFiles } from "./server-tls.ts";
+import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.ts";
 
 /** What a member needs to call others over TLS. */
 export interface DialTls {

@@ -1,6 +1,6 @@
-import type { TlsConfig } from "../config/config.js";
-import { type ListenUrl, usesTls } from "../config/listen-url.js";
-import type { Logger } from "../observe/logger.js";
+import type { TlsConfig } from "../config/config.ts";
+import { type ListenUrl, usesTls } from "../config/listen-url.ts";
+import type { Logger } from "../observe/logger.ts";
 
 /**
  * Whether the client listener at `url` is to use TLS, which its scheme says; warns where the scheme

@@ -2,9 +2,9 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { connect } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { createServerTls } from "./server-tls.js";
-import { SERVER_TLS, testAuthority } from "./testing/test-tls.js";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import { createServerTls } from "./server-tls.ts";
+import { SERVER_TLS, testAuthority } from "./testing/test-tls.ts";
 
 test("a client can't shake hands a second time, with a certificate that nobody checks", async () => {
   const logger = recordingLogger(() => {});

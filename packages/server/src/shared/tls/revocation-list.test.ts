@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { issuerOf, parseRevocationLists } from "./revocation-list.js";
-import { tlsFile } from "./testing/test-tls.js";
+import { issuerOf, parseRevocationLists } from "./revocation-list.ts";
+import { tlsFile } from "./testing/test-tls.ts";
 
 const serialsIn = (name: string) =>
   parseRevocationLists(readFileSync(tlsFile(name))).map(({ serials }) => [...serials]);

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.js";
+import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.ts";
 
 const rawOf = (name: string) => {
   const path = fileURLToPath(new URL(`testdata/${name}.pem`, import.meta.url));

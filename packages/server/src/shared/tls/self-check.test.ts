@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { warnOfRefusedCertificates } from "./self-check.js";
-import { createServerTls } from "./server-tls.js";
-import { EXTENSIONS, fileOf, type Issued, issue, issueCa } from "./testing/issue.js";
-import { MUTUAL_TLS } from "./testing/test-tls.js";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import { warnOfRefusedCertificates } from "./self-check.ts";
+import { createServerTls } from "./server-tls.ts";
+import { EXTENSIONS, fileOf, type Issued, issue, issueCa } from "./testing/issue.ts";
+import { MUTUAL_TLS } from "./testing/test-tls.ts";
 
 function setUp(trusted: readonly Issued[], leaf: Issued) {
   const lines: string[] = [];

@@ -3,12 +3,12 @@ import { duplexPair } from "node:stream";
 import { connect, createServer, type SecureContextOptions } from "node:tls";
 import { messageOf } from "@kvorum/base";
 import { type DirectTrust, isSignedBy, type Purpose, parseCertificates } from "@kvorum/base/node";
-import type { TlsConfig } from "../config/config.js";
-import type { Logger } from "../observe/logger.js";
-import { adviceFor } from "./advice-for.js";
-import { handshakeFailure } from "./handshake-failure.js";
-import { onHandshake } from "./on-handshake.js";
-import { readAuthorities, readPemFile } from "./watched-files.js";
+import type { TlsConfig } from "../config/config.ts";
+import type { Logger } from "../observe/logger.ts";
+import { adviceFor } from "./advice-for.ts";
+import { handshakeFailure } from "./handshake-failure.ts";
+import { onHandshake } from "./on-handshake.ts";
+import { readAuthorities, readPemFile } from "./watched-files.ts";
 
 export interface SelfCheckOptions {
   readonly config: TlsConfig;

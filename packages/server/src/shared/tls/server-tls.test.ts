@@ -13,13 +13,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ConnectionOptions, connect, type Server } from "node:tls";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { TlsConfig } from "../config/config.js";
-import { parseListenUrl } from "../config/listen-url.js";
-import type { LogFields, Logger } from "../observe/logger.js";
-import { recordingLogger } from "../observe/testing/recording-logger.js";
-import { createDialTls } from "./dial-tls.js";
-import { usesClientTls, usesMetricsTls } from "./listener-scheme.js";
-import { createServerTls } from "./server-tls.js";
+import type { TlsConfig } from "../config/config.ts";
+import { parseListenUrl } from "../config/listen-url.ts";
+import type { LogFields, Logger } from "../observe/logger.ts";
+import { recordingLogger } from "../observe/testing/recording-logger.ts";
+import { createDialTls } from "./dial-tls.ts";
+import { usesClientTls, usesMetricsTls } from "./listener-scheme.ts";
+import { createServerTls } from "./server-tls.ts";
 import {
   bySerialOf,
   EXTENSIONS,
@@ -28,8 +28,8 @@ import {
   issue,
   issueCa,
   revoke,
-} from "./testing/issue.js";
-import { MUTUAL_TLS, SERVER_TLS, testAuthority, tlsFile } from "./testing/test-tls.js";
+} from "./testing/issue.ts";
+import { MUTUAL_TLS, SERVER_TLS, testAuthority, tlsFile } from "./testing/test-tls.ts";
 
 interface Line {
   readonly message: string;

@@ -9,17 +9,17 @@ import {
 } from "node:tls";
 import { messageOf } from "@kvorum/base";
 import type { DirectTrust } from "@kvorum/base/node";
-import type { TlsConfig, TlsVersion } from "../config/config.js";
-import { opensslCiphers } from "../config/tls-names.js";
-import type { Logger } from "../observe/logger.js";
-import { checkedContext } from "./checked-context.js";
-import { ClientIdentityCheck } from "./client-identity.js";
-import { handshakeFailure } from "./handshake-failure.js";
-import { LateHandshakes } from "./late-handshakes.js";
-import { onHandshake } from "./on-handshake.js";
-import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.js";
-import { warnOfRefusedCertificates } from "./self-check.js";
-import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.js";
+import type { TlsConfig, TlsVersion } from "../config/config.ts";
+import { opensslCiphers } from "../config/tls-names.ts";
+import type { Logger } from "../observe/logger.ts";
+import { checkedContext } from "./checked-context.ts";
+import { ClientIdentityCheck } from "./client-identity.ts";
+import { handshakeFailure } from "./handshake-failure.ts";
+import { LateHandshakes } from "./late-handshakes.ts";
+import { onHandshake } from "./on-handshake.ts";
+import { findSanMismatch, type HostResolver, systemResolver } from "./san-check.ts";
+import { warnOfRefusedCertificates } from "./self-check.ts";
+import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.ts";
 
 /** What a TLS listener needs, read and checked once at the start. */
 export interface ServerTls {

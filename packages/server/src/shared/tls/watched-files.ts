@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { decodePem, messageOf, type PemContent } from "@kvorum/base";
 import { asTrustAnchors, DirectTrust } from "@kvorum/base/node";
-import type { Logger } from "../observe/logger.js";
+import type { Logger } from "../observe/logger.ts";
 
 /**
  * Files that are read again when their mtime, size or inode changes. Synchronous, because a

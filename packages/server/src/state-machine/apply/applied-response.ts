@@ -1,6 +1,6 @@
 import type { etcdserverpb, RawResponse } from "@kvorum/api";
 import type { LeaseId, MainRevision } from "@kvorum/base";
-import type { AuthApplied } from "../auth/auth-applier.js";
+import type { AuthApplied } from "../auth/auth-applier.ts";
 
 /** The result of applying an entry, for the proposer that waits for it on this member. */
 export type AppliedResponse =

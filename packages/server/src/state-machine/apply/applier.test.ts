@@ -1,13 +1,13 @@
 import { authpb, type DecodedProposal, etcdserverpb, raftinternalpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { beforeEach, describe, expect, test } from "vitest";
-import { Cluster } from "../../shared/cluster/cluster.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { openContent } from "../../testing/open-content.js";
-import { Quota } from "../quota.js";
-import type { OpenedStore } from "../store/open-store.js";
-import type { AppliedResponse } from "./applied-response.js";
-import { Applier } from "./applier.js";
+import { Cluster } from "../../shared/cluster/cluster.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { Quota } from "../quota.ts";
+import type { OpenedStore } from "../store/open-store.ts";
+import type { AppliedResponse } from "./applied-response.ts";
+import { Applier } from "./applier.ts";
 
 const { AlarmType, AlarmRequest_AlarmAction: Action } = etcdserverpb;
 const QUOTA_BYTES = 10_000;

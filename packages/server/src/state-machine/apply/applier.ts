@@ -15,16 +15,16 @@ import {
   lastJumpPut,
   type RevisionJump,
   targetOf,
-} from "../../data-dir/revision-jump.js";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { Logger } from "../../shared/observe/logger.js";
-import { AuthApplier, refuse } from "../auth/auth-applier.js";
-import type { AuthInfo } from "../auth/auth-info.js";
-import { RequestRefusals } from "../auth/request-refusals.js";
-import { putCost, QUOTA_USER, type Quota, txnCost } from "../quota.js";
-import type { OpenedStore } from "../store/open-store.js";
-import type { AppliedResponse } from "./applied-response.js";
-import { revisionBumpOf } from "./revision-bump.js";
+} from "../../data-dir/revision-jump.ts";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { AuthApplier, refuse } from "../auth/auth-applier.ts";
+import type { AuthInfo } from "../auth/auth-info.ts";
+import { RequestRefusals } from "../auth/request-refusals.ts";
+import { putCost, QUOTA_USER, type Quota, txnCost } from "../quota.ts";
+import type { OpenedStore } from "../store/open-store.ts";
+import type { AppliedResponse } from "./applied-response.ts";
+import { revisionBumpOf } from "./revision-bump.ts";
 
 const { AlarmRequest_AlarmAction: AlarmAction, AlarmType } = etcdserverpb;
 const NONE: AppliedResponse = { kind: "none" };

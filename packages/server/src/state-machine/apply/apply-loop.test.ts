@@ -8,8 +8,8 @@ import {
   encodeConfChange,
 } from "@kvorum/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import { ApplyLoop, type ApplyLoopOptions } from "./apply-loop.js";
+import { serverLimits } from "../../shared/limits.ts";
+import { ApplyLoop, type ApplyLoopOptions } from "./apply-loop.ts";
 
 /** Entries that took less leave no event. */
 const NOTED_MS = 100;

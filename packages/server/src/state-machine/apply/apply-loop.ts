@@ -12,10 +12,10 @@ import {
   violated,
 } from "@kvorum/base";
 import { type ConfChange, decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
-import { serverLimits } from "../../shared/limits.js";
-import type { AppliedResponse } from "./applied-response.js";
-import { isRefusal } from "./applier.js";
-import { consumerOf, type ProposalOwner } from "./pending-proposals.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { AppliedResponse } from "./applied-response.ts";
+import { isRefusal } from "./applier.ts";
+import { consumerOf, type ProposalOwner } from "./pending-proposals.ts";
 
 export interface ApplyLoopOptions {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 import type { DecodedProposal, raftinternalpb } from "@kvorum/api";
-import type { Metrics } from "../../shared/observe/metrics.js";
-import type { OutcomeHistograms } from "../../shared/observe/server-histograms.js";
-import type { AppliedResponse } from "./applied-response.js";
+import type { Metrics } from "../../shared/observe/metrics.ts";
+import type { OutcomeHistograms } from "../../shared/observe/server-histograms.ts";
+import type { AppliedResponse } from "./applied-response.ts";
 
 /** Receives the entries that were slow to apply. */
 export interface SlowApplies {

@@ -5,10 +5,10 @@ import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend, mvccLimits } from "@kvorum/mvcc";
 import { EntryType } from "@kvorum/raft";
 import { expect, test, vi } from "vitest";
-import { serverLimits } from "../../shared/limits.js";
-import type { OpenedStore } from "../store/open-store.js";
-import { ApplyLoop } from "./apply-loop.js";
-import { applyPauses, outrunsCompactions } from "./apply-pauses.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { OpenedStore } from "../store/open-store.ts";
+import { ApplyLoop } from "./apply-loop.ts";
+import { applyPauses, outrunsCompactions } from "./apply-pauses.ts";
 
 test("a backlog of large entries reaches the engine in commits of the usual size", async () => {
   const backend = await (await loadEngine("memory")).open({ directory: "" });

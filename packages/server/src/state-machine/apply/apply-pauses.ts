@@ -1,6 +1,6 @@
-import { serverLimits } from "../../shared/limits.js";
-import type { OpenedStore } from "../store/open-store.js";
-import type { ApplyLoopOptions } from "./apply-loop.js";
+import { serverLimits } from "../../shared/limits.ts";
+import type { OpenedStore } from "../store/open-store.ts";
+import type { ApplyLoopOptions } from "./apply-loop.ts";
 
 /** Estimated engine bytes per entry byte, including the pages that commits copy. */
 const ENGINE_FACTOR = 3;

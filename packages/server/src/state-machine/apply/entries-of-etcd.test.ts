@@ -1,11 +1,11 @@
 import { decodeProposal, decodePutWrite, decodeTxnWrite, raftinternalpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, test } from "vitest";
-import { Cluster } from "../../shared/cluster/cluster.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { openContent } from "../../testing/open-content.js";
-import { Quota } from "../quota.js";
-import { Applier } from "./applier.js";
+import { Cluster } from "../../shared/cluster/cluster.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { openContent } from "../../testing/open-content.ts";
+import { Quota } from "../quota.ts";
+import { Applier } from "./applier.ts";
 
 /** What a member of etcd takes from its clients must be applied, though Kvorum's clients are refused it. */
 

@@ -1,7 +1,7 @@
 import { apiError } from "@kvorum/api";
 import { expect, test } from "vitest";
-import type { AppliedResponse } from "./applied-response.js";
-import { PendingProposals } from "./pending-proposals.js";
+import type { AppliedResponse } from "./applied-response.ts";
+import { PendingProposals } from "./pending-proposals.ts";
 
 function recordingOwner() {
   const calls: string[] = [];

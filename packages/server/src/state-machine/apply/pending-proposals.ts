@@ -1,6 +1,6 @@
 import type { ApiError, ResponseConsumer, WriteConsumer } from "@kvorum/api";
 import { violated } from "@kvorum/base";
-import type { AppliedResponse } from "./applied-response.js";
+import type { AppliedResponse } from "./applied-response.ts";
 
 /** Waits for one proposal. Exactly one of the methods is called, once. */
 export interface ProposalOwner {

@@ -1,7 +1,7 @@
 import { raftinternalpb } from "@kvorum/api";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, it } from "vitest";
-import { writtenKeys } from "./written-keys.js";
+import { writtenKeys } from "./written-keys.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 

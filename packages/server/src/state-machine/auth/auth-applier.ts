@@ -1,11 +1,11 @@
 import { type ApiErrorName, apiError, type authpb, type raftinternalpb } from "@kvorum/api";
 import type { LogIndex } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import { type AuthInfo, ROOT } from "./auth-info.js";
-import type { AuthStore } from "./auth-store.js";
-import { RoleChanges } from "./role-changes.js";
-import type { IssuedToken } from "./tokens/tokens.js";
-import { UserChanges } from "./user-changes.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { type AuthInfo, ROOT } from "./auth-info.ts";
+import type { AuthStore } from "./auth-store.ts";
+import { RoleChanges } from "./role-changes.ts";
+import type { IssuedToken } from "./tokens/tokens.ts";
+import { UserChanges } from "./user-changes.ts";
 
 type Request = raftinternalpb.InternalRaftRequest;
 

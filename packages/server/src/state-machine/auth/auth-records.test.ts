@@ -1,6 +1,6 @@
 import type { BufferedStore } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
-import { AuthRecords } from "./auth-records.js";
+import { AuthRecords } from "./auth-records.ts";
 
 test.each(["authUsers", "authRoles"])("names in %s that would merge are refused", async (where) => {
   const records = ["g\xe4", "g\xfc"].map((name) => [Buffer.from(name, "latin1"), Buffer.alloc(0)]);

@@ -1,7 +1,7 @@
 import { authpb, lenientReader } from "@kvorum/api";
 import { compareBytes, lastingCopy, utf8, utf8Text } from "@kvorum/base";
 import { type BufferedStore, decodeStored, requireBytes, storedNumber } from "@kvorum/mvcc";
-import { authLimits } from "./limits.js";
+import { authLimits } from "./limits.ts";
 
 const ENABLED_KEY = utf8("authEnabled");
 const REVISION_KEY = utf8("authRevision");

@@ -4,12 +4,12 @@ import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BufferedBackend, Lessor } from "@kvorum/mvcc";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
-import { AuthApplier } from "./auth-applier.js";
-import { type AuthInfo, NOBODY } from "./auth-info.js";
-import { AuthStore } from "./auth-store.js";
-import { RequestRefusals } from "./request-refusals.js";
-import { SimpleTokens } from "./tokens/simple-tokens.js";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
+import { AuthApplier } from "./auth-applier.ts";
+import { type AuthInfo, NOBODY } from "./auth-info.ts";
+import { AuthStore } from "./auth-store.ts";
+import { RequestRefusals } from "./request-refusals.ts";
+import { SimpleTokens } from "./tokens/simple-tokens.ts";
 
 type Request = Partial<raftinternalpb.InternalRaftRequest>;
 

@@ -1,12 +1,12 @@
 import type { ApiErrorName, authpb } from "@kvorum/api";
 import { utf8Text } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import { type AuthInfo, NOBODY, ROOT } from "./auth-info.js";
-import { AuthRecords, type RecordStore } from "./auth-records.js";
-import { PermissionCache } from "./permission-cache.js";
-import type { KeyInterval } from "./permission-tree.js";
-import type { Access } from "./range-permissions.js";
-import type { Tokens, Waiter } from "./tokens/tokens.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { type AuthInfo, NOBODY, ROOT } from "./auth-info.ts";
+import { AuthRecords, type RecordStore } from "./auth-records.ts";
+import { PermissionCache } from "./permission-cache.ts";
+import type { KeyInterval } from "./permission-tree.ts";
+import type { Access } from "./range-permissions.ts";
+import type { Tokens, Waiter } from "./tokens/tokens.ts";
 
 /**
  * Users, roles and permission checks. This state is replicated, and only applied entries change it.

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { goSort } from "./go-sort.js";
+import { goSort } from "./go-sort.ts";
 
 interface Item {
   readonly key: number;

@@ -1,9 +1,9 @@
 import { setImmediate } from "node:timers/promises";
 import { type DecodedProposal, etcdserverpb } from "@kvorum/api";
 import { expect, test, vi } from "vitest";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { AuthStore } from "./auth-store.js";
-import { OldEtcdGuard } from "./old-etcd.js";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { AuthStore } from "./auth-store.ts";
+import { OldEtcdGuard } from "./old-etcd.ts";
 
 /** The guard of member 1, whose users may write but not read. Member 2 has the given version. */
 function guardBeside(peer: string | undefined, { isEnabled = true, version = "3.6.0" } = {}) {

@@ -4,10 +4,10 @@ import { ApiError, type DecodedProposal, type etcdserverpb } from "@kvorum/api";
 import { hexId, type MemberId } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import type { Lessor } from "@kvorum/mvcc";
-import type { Cluster } from "../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../shared/cluster/cluster-member.js";
-import type { AuthStore } from "./auth-store.js";
-import { RequestRefusals } from "./request-refusals.js";
+import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
+import type { AuthStore } from "./auth-store.ts";
+import { RequestRefusals } from "./request-refusals.ts";
 
 /** The oldest 3.6 that is known to check a transaction's permissions as Kvorum does. */
 export const AUTH_PATCH_MIN = 14;

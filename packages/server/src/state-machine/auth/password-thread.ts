@@ -1,7 +1,7 @@
 import type { Worker } from "node:worker_threads";
 import { nativeError } from "@kvorum/backends";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
-import { BCRYPT_LIBRARY, isLoadError } from "./bcrypt.js";
+import { BCRYPT_LIBRARY, isLoadError } from "./bcrypt.ts";
 
 export type PasswordJob =
   | { readonly kind: "hash"; readonly password: string; readonly cost: number }

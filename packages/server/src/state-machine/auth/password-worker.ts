@@ -1,7 +1,7 @@
 import { parentPort } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
-import { bcrypt } from "./bcrypt.js";
-import type { Numbered, PasswordJob, PasswordResponse } from "./password-thread.js";
+import { bcrypt } from "./bcrypt.ts";
+import type { Numbered, PasswordJob, PasswordResponse } from "./password-thread.ts";
 
 /** The thread that works on passwords, one after the other. */
 const port = parentPort;

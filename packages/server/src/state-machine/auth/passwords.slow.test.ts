@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { intoThreads } from "@kvorum/base/testing";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { hashNow, Passwords } from "./passwords.js";
+import { hashNow, Passwords } from "./passwords.ts";
 
 const passwords = new Passwords(4);
 afterAll(() => passwords.close());

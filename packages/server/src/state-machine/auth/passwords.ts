@@ -2,9 +2,9 @@ import { ApiError, apiError } from "@kvorum/api";
 import { messageOf, Semaphore, type Waiter } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Status } from "@kvorum/grpc";
-import { bcrypt } from "./bcrypt.js";
-import { authLimits } from "./limits.js";
-import { type PasswordJob, PasswordThread, withLoadCause } from "./password-thread.js";
+import { bcrypt } from "./bcrypt.ts";
+import { authLimits } from "./limits.ts";
+import { type PasswordJob, PasswordThread, withLoadCause } from "./password-thread.ts";
 
 /**
  * Runs bcrypt, which is slow on purpose, in dedicated threads; further passwords are queued. Node's

@@ -1,8 +1,8 @@
 import { authpb } from "@kvorum/api";
 import { SimulatedClock, utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { openContent } from "../../testing/open-content.js";
-import { PermissionCache } from "./permission-cache.js";
+import { openContent } from "../../testing/open-content.ts";
+import { PermissionCache } from "./permission-cache.ts";
 
 test("a change renews the permissions that it concerns, once for users with the same roles", async () => {
   const { records } = (await openContent(new SimulatedClock())).auth;

@@ -1,6 +1,6 @@
 import type { authpb } from "@kvorum/api";
-import type { AuthRecords } from "./auth-records.js";
-import { RangePermissions } from "./range-permissions.js";
+import type { AuthRecords } from "./auth-records.ts";
+import { RangePermissions } from "./range-permissions.ts";
 
 interface Known {
   /** The auth revision at which `roles` were last found unchanged. */

@@ -1,7 +1,7 @@
 import { authpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { isValidPermission, RangePermissions } from "./range-permissions.js";
+import { isValidPermission, RangePermissions } from "./range-permissions.ts";
 
 const { READ, WRITE, READWRITE } = authpb.Permission_Type;
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);

@@ -1,6 +1,6 @@
 import { authpb } from "@kvorum/api";
 import { compareBytes } from "@kvorum/base";
-import { type KeyInterval, PermissionTree } from "./permission-tree.js";
+import { type KeyInterval, PermissionTree } from "./permission-tree.ts";
 
 const { Permission_Type: PermissionType } = authpb;
 

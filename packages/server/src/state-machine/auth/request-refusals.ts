@@ -1,9 +1,9 @@
 import type { ApiErrorName, etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1, type LeaseId, latin1ToBytes } from "@kvorum/base";
 import type { Lessor } from "@kvorum/mvcc";
-import type { AuthInfo } from "./auth-info.js";
-import type { AuthStore } from "./auth-store.js";
-import type { Access } from "./range-permissions.js";
+import type { AuthInfo } from "./auth-info.ts";
+import type { AuthStore } from "./auth-store.ts";
+import type { Access } from "./range-permissions.ts";
 
 type Refusal = ApiErrorName | undefined;
 

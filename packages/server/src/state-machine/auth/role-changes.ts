@@ -1,12 +1,12 @@
 import { type ApiErrorName, authpb, type etcdserverpb } from "@kvorum/api";
 import { compareBytes, equalBytes, lastingCopy, utf8, utf8Text } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import { ROOT } from "./auth-info.js";
-import { fitsAsKey } from "./auth-records.js";
-import type { AuthStore } from "./auth-store.js";
-import { goSort } from "./go-sort.js";
-import { isValidPermission } from "./range-permissions.js";
-import { withoutRole } from "./user-changes.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { ROOT } from "./auth-info.ts";
+import { fitsAsKey } from "./auth-records.ts";
+import type { AuthStore } from "./auth-store.ts";
+import { goSort } from "./go-sort.ts";
+import { isValidPermission } from "./range-permissions.ts";
+import { withoutRole } from "./user-changes.ts";
 
 /** Applies the role changes that entries request. Each method returns its refusal, or undefined. */
 export class RoleChanges {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { decodeBase64 } from "./user-changes.js";
+import { decodeBase64 } from "./user-changes.ts";
 
 test.each([
   ["", ""],

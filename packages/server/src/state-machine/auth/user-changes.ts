@@ -1,10 +1,10 @@
 import type { ApiErrorName, authpb, etcdserverpb } from "@kvorum/api";
 import { compareBytes, utf8 } from "@kvorum/base";
-import type { Logger } from "../../shared/observe/logger.js";
-import { ROOT } from "./auth-info.js";
-import { fitsAsKey } from "./auth-records.js";
-import type { AuthStore } from "./auth-store.js";
-import { hashNow } from "./passwords.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import { ROOT } from "./auth-info.ts";
+import { fitsAsKey } from "./auth-records.ts";
+import type { AuthStore } from "./auth-store.ts";
+import { hashNow } from "./passwords.ts";
 
 /** Avoids a repeated group: V8 keeps a frame per repetition and would overflow its stack. */
 const STANDARD_BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;

@@ -10,31 +10,31 @@ import {
 } from "@kvorum/base";
 import { type ConfState, type Entry, EntryType, type RawNode } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import type { MemberOptions } from "../../boot/member-options.js";
-import { type OpenedDisk, openDisk } from "../../boot/open-disk.js";
-import { readPosition, writePosition } from "../../data-dir/position.js";
-import { markReceived, receivedDatabasePath } from "../../data-dir/received-marks.js";
-import { removeStore } from "../../data-dir/remove-store.js";
-import { encodeMembership } from "../../data-dir/snap-files/membership-json.js";
-import { SnapStore } from "../../data-dir/snap-files/snap-store.js";
-import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.js";
-import { LogCompactor } from "../../replication/consensus/log/log-compactor.js";
-import { openRaftNode } from "../../replication/consensus/open-raft-node.js";
-import type { Proposer } from "../../replication/consensus/proposals/proposer.js";
-import type { ReadIndexQueue } from "../../replication/consensus/read-index.js";
-import { ReadyLoop } from "../../replication/consensus/ready-loop.js";
-import { FakeNode, readyWith } from "../../replication/consensus/testing/fake-node.js";
-import { createMetrics } from "../../shared/observe/metrics.js";
-import { recordingLogger } from "../../shared/observe/testing/recording-logger.js";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
+import { readPosition, writePosition } from "../../data-dir/position.ts";
+import { markReceived, receivedDatabasePath } from "../../data-dir/received-marks.ts";
+import { removeStore } from "../../data-dir/remove-store.ts";
+import { encodeMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
+import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
+import { LogCompactor } from "../../replication/consensus/log/log-compactor.ts";
+import { openRaftNode } from "../../replication/consensus/open-raft-node.ts";
+import type { Proposer } from "../../replication/consensus/proposals/proposer.ts";
+import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
+import { ReadyLoop } from "../../replication/consensus/ready-loop.ts";
+import { FakeNode, readyWith } from "../../replication/consensus/testing/fake-node.ts";
+import { createMetrics } from "../../shared/observe/metrics.ts";
+import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
 import {
   buildFromReceived,
   type InstallContext,
   installContext,
   saveReceivedDatabase,
   useReceived,
-} from "./install-snapshot.js";
-import { ReceivedStores } from "./received-stores.js";
-import { keyValueOf, recordsOf } from "./testing/records-of.js";
+} from "./install-snapshot.ts";
+import { ReceivedStores } from "./received-stores.ts";
+import { keyValueOf, recordsOf } from "./testing/records-of.ts";
 
 /**
  * Power is lost at any moment of taking over a leader's snapshot. At the next start engine and log

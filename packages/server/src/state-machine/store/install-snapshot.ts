@@ -2,23 +2,23 @@ import { basename, join } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
 import { cleanUpAfter, type FileSystem, hex16, type LogIndex, writeGathered } from "@kvorum/base";
 import type { ArrivingIndex } from "@kvorum/mvcc";
-import type { DataDir } from "../../data-dir/data-dir.js";
-import type { DataDirPaths } from "../../data-dir/data-dir-paths.js";
-import { readPosition } from "../../data-dir/position.js";
+import type { DataDir } from "../../data-dir/data-dir.ts";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { readPosition } from "../../data-dir/position.ts";
 import {
   indexOfDatabase,
   missingDatabase,
   readReceivedMarks,
   receivedDatabasePath,
   removeMark,
-} from "../../data-dir/received-marks.js";
-import { removeLargeFile } from "../../data-dir/remove-large-file.js";
-import { removeStore } from "../../data-dir/remove-store.js";
-import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
-import { GrowingFile } from "../../data-dir/snapshot/growing-file.js";
-import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.js";
-import { checkPosition, StagedStore } from "../../data-dir/staged-store.js";
-import type { Logger } from "../../shared/observe/logger.js";
+} from "../../data-dir/received-marks.ts";
+import { removeLargeFile } from "../../data-dir/remove-large-file.ts";
+import { removeStore } from "../../data-dir/remove-store.ts";
+import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.ts";
+import { GrowingFile } from "../../data-dir/snapshot/growing-file.ts";
+import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.ts";
+import { checkPosition, StagedStore } from "../../data-dir/staged-store.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
 
 /**
  * What it takes to install a leader's snapshot as the engine's content. It arrives as records or

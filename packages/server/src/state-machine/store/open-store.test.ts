@@ -3,8 +3,8 @@ import { MemoryDisk } from "@kvorum/backends";
 import { nodeClock } from "@kvorum/base/node";
 import type { WatchHub } from "@kvorum/mvcc";
 import { expect, it, vi } from "vitest";
-import { openContent, openingOf } from "../../testing/open-content.js";
-import { type OpenedStore, openStore, replaceContent } from "./open-store.js";
+import { openContent, openingOf } from "../../testing/open-content.ts";
+import { type OpenedStore, openStore, replaceContent } from "./open-store.ts";
 
 const { PutRequest, WatchCreateRequest, WatchResponse } = etcdserverpb;
 const key = Buffer.from("k");

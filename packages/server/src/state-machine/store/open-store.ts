@@ -14,15 +14,15 @@ import {
   WatchHub,
   type WatchSink,
 } from "@kvorum/mvcc";
-import { checkpointPath } from "../../data-dir/data-dir-paths.js";
-import { type ServerHistograms, storeTimings } from "../../shared/observe/server-histograms.js";
-import { minLeaseTtlSecondsOf } from "../../shared/timing.js";
-import { AuthStore } from "../auth/auth-store.js";
-import { authLimits } from "../auth/limits.js";
-import { openTokens } from "../auth/tokens/open-tokens.js";
-import { Alarms } from "./alarms.js";
-import { isCorruption } from "./is-corruption.js";
-import type { StoreSettings } from "./store-settings.js";
+import { checkpointPath } from "../../data-dir/data-dir-paths.ts";
+import { type ServerHistograms, storeTimings } from "../../shared/observe/server-histograms.ts";
+import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";
+import { AuthStore } from "../auth/auth-store.ts";
+import { authLimits } from "../auth/limits.ts";
+import { openTokens } from "../auth/tokens/open-tokens.ts";
+import { Alarms } from "./alarms.ts";
+import { isCorruption } from "./is-corruption.ts";
+import type { StoreSettings } from "./store-settings.ts";
 
 const LOST_REVISIONS = `the store lacks revisions that were never compacted, and may have lost keys; ${REPAIR_MEMBER}`;
 

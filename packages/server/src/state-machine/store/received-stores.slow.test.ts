@@ -14,19 +14,19 @@ import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
 import { bigintToBytes, utf8 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type DataDir, openDataDir } from "../../data-dir/data-dir.js";
-import { writePosition } from "../../data-dir/position.js";
-import { hasReceived } from "../../data-dir/received-marks.js";
-import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.js";
-import { findLeftovers } from "../../data-dir/unnamed-stores.js";
+import { type DataDir, openDataDir } from "../../data-dir/data-dir.ts";
+import { writePosition } from "../../data-dir/position.ts";
+import { hasReceived } from "../../data-dir/received-marks.ts";
+import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
+import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
 import {
   buildFromReceived,
   type InstallContext,
   saveReceivedDatabase,
   useReceived,
-} from "./install-snapshot.js";
-import { ReceivedStores } from "./received-stores.js";
-import { arriving, keyValueOf, recordsOf } from "./testing/records-of.js";
+} from "./install-snapshot.ts";
+import { ReceivedStores } from "./received-stores.ts";
+import { arriving, keyValueOf, recordsOf } from "./testing/records-of.ts";
 
 const INDEX = 50;
 const KEY = Buffer.concat([bigintToBytes(2n), utf8("_"), bigintToBytes(0n)]);

@@ -2,15 +2,15 @@ import { basename } from "node:path";
 import type { FastEngine } from "@kvorum/backends";
 import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
-import { storeName } from "../../data-dir/data-dir-paths.js";
-import { receivedDatabasePath } from "../../data-dir/received-marks.js";
-import { removeLargeFile } from "../../data-dir/remove-large-file.js";
-import { fillStore, importRecords, withCheckpoint } from "../../data-dir/snapshot/fill-store.js";
-import { saveFiles } from "../../data-dir/snapshot/save-files.js";
-import type { ArrivingStore } from "../../data-dir/snapshot/send-store.js";
-import { StagedStore, type StoreContent } from "../../data-dir/staged-store.js";
-import { StorageError } from "../../data-dir/storage-error.js";
-import type { BuiltStore, InstallContext } from "./install-snapshot.js";
+import { storeName } from "../../data-dir/data-dir-paths.ts";
+import { receivedDatabasePath } from "../../data-dir/received-marks.ts";
+import { removeLargeFile } from "../../data-dir/remove-large-file.ts";
+import { fillStore, importRecords, withCheckpoint } from "../../data-dir/snapshot/fill-store.ts";
+import { saveFiles } from "../../data-dir/snapshot/save-files.ts";
+import type { ArrivingStore } from "../../data-dir/snapshot/send-store.ts";
+import { StagedStore, type StoreContent } from "../../data-dir/staged-store.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
+import type { BuiltStore, InstallContext } from "./install-snapshot.ts";
 
 /**
  * Receives leaders' snapshots that arrive as records or files. Each is written straight into its

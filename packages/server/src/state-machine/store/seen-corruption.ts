@@ -5,9 +5,9 @@ import {
   removeCorruptionNote,
   writeCorruptionNote,
   writeCorruptionNoteSync,
-} from "../../data-dir/corruption-note.js";
-import { isCorruption } from "./is-corruption.js";
-import type { StoreSettings } from "./store-settings.js";
+} from "../../data-dir/corruption-note.ts";
+import { isCorruption } from "./is-corruption.ts";
+import type { StoreSettings } from "./store-settings.ts";
 
 export interface SeenCorruptionOptions
   extends Pick<StoreSettings, "fs" | "clock" | "logger" | "onFault"> {

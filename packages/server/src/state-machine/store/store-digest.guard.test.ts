@@ -17,17 +17,17 @@ import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "@kvorum/mvcc";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { summarizeStore } from "../../boot/read-store.js";
-import { openDataDir } from "../../data-dir/data-dir.js";
-import { readPosition, writePosition } from "../../data-dir/position.js";
-import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.js";
-import { collect } from "../../data-dir/snapshot/test-support.js";
-import { exportStore } from "../../operations/offline/export-store.js";
-import { Cluster } from "../../shared/cluster/cluster.js";
-import { openingOf } from "../../testing/open-content.js";
-import { isCorruption } from "./is-corruption.js";
-import { type OpenedStore, openStore } from "./open-store.js";
-import { writeDigest } from "./testing/write-digest.js";
+import { summarizeStore } from "../../boot/read-store.ts";
+import { openDataDir } from "../../data-dir/data-dir.ts";
+import { readPosition, writePosition } from "../../data-dir/position.ts";
+import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
+import { collect } from "../../data-dir/snapshot/test-support.ts";
+import { exportStore } from "../../operations/offline/export-store.ts";
+import { Cluster } from "../../shared/cluster/cluster.ts";
+import { openingOf } from "../../testing/open-content.ts";
+import { isCorruption } from "./is-corruption.ts";
+import { type OpenedStore, openStore } from "./open-store.ts";
+import { writeDigest } from "./testing/write-digest.ts";
 
 const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 

@@ -1,9 +1,9 @@
 import type { Clock, FileSystem } from "@kvorum/base";
 import type { CheckpointOptions } from "@kvorum/mvcc";
-import type { Logger } from "../../shared/observe/logger.js";
-import type { Metrics } from "../../shared/observe/metrics.js";
-import type { RaftTiming } from "../../shared/timing.js";
-import type { TokenSpec } from "../auth/tokens/token-spec.js";
+import type { Logger } from "../../shared/observe/logger.ts";
+import type { Metrics } from "../../shared/observe/metrics.ts";
+import type { RaftTiming } from "../../shared/timing.ts";
+import type { TokenSpec } from "../auth/tokens/token-spec.ts";
 
 /** The options of a member that concern its store. Times are in milliseconds, sizes in bytes. */
 export interface StoreSettings extends RaftTiming {

@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { revisionKey } from "@kvorum/conformance";
 import { expect, test } from "vitest";
-import { storedKey } from "../key-codec.js";
-import { backlogOf, CommitThrottle } from "./backlog.js";
-import type { LiveFiles } from "./version-edit.js";
+import { storedKey } from "../key-codec.ts";
+import { backlogOf, CommitThrottle } from "./backlog.ts";
+import type { LiveFiles } from "./version-edit.ts";
 
 const MIB = 2 ** 20;
 

@@ -5,9 +5,9 @@ import {
   LEVELDB_PACE_MS_OF_BYTE,
   LEVELDB_PACE_MS_OF_BYTE_MAX,
   LEVELDB_PACE_PAUSE_MS_MAX,
-} from "../limits.js";
-import { Levels } from "./levels.js";
-import type { LiveFiles } from "./version-edit.js";
+} from "../limits.ts";
+import { Levels } from "./levels.ts";
+import type { LiveFiles } from "./version-edit.ts";
 
 /** LevelDB compacts level 0 once it has this many tables. Source: kL0_CompactionTrigger. */
 const LEVEL_0_TABLES = 4;

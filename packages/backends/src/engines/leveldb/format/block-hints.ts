@@ -1,14 +1,14 @@
 import type { Clock } from "@kvorum/base";
-import { IdleCheck } from "../../../shared/lifecycle/idle-check.js";
-import type { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { rangeOfKey } from "../key-codec.js";
-import { LEVELDB_HINT_TABLES_MS } from "../limits.js";
-import type { BlockIndexes } from "./block-indexes.js";
-import { Levels } from "./levels.js";
-import type { StoredRange } from "./record-cursor.js";
-import { TableFiles } from "./table-files.js";
-import { endOf } from "./table-format.js";
-import type { LiveTable } from "./version-edit.js";
+import { IdleCheck } from "../../../shared/lifecycle/idle-check.ts";
+import type { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { rangeOfKey } from "../key-codec.ts";
+import { LEVELDB_HINT_TABLES_MS } from "../limits.ts";
+import type { BlockIndexes } from "./block-indexes.ts";
+import { Levels } from "./levels.ts";
+import type { StoredRange } from "./record-cursor.ts";
+import { TableFiles } from "./table-files.ts";
+import { endOf } from "./table-format.ts";
+import type { LiveTable } from "./version-edit.ts";
 
 export interface BlockHintsOptions {
   readonly directory: string;

@@ -1,6 +1,6 @@
-import { LEVELDB_INDEXES_BYTES_MAX } from "../limits.js";
-import type { StoredRange } from "./record-cursor.js";
-import { type Block, entryAt, type OpenTable, readIndex, SUFFIX_BYTES } from "./table-format.js";
+import { LEVELDB_INDEXES_BYTES_MAX } from "../limits.ts";
+import type { StoredRange } from "./record-cursor.ts";
+import { type Block, entryAt, type OpenTable, readIndex, SUFFIX_BYTES } from "./table-format.ts";
 
 /**
  * Finds the block that holds a key, in any table. Each table's index stays in memory as LevelDB

@@ -1,4 +1,4 @@
-import { fileNumber } from "./manifest.js";
+import { fileNumber } from "./manifest.ts";
 
 /**
  * The table blocks found intact since the store was opened. A block that a scan has checked need

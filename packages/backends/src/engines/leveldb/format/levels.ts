@@ -1,5 +1,5 @@
-import type { StoredRange } from "./record-cursor.js";
-import type { LiveTable } from "./version-edit.js";
+import type { StoredRange } from "./record-cursor.ts";
+import type { LiveTable } from "./version-edit.ts";
 
 /** The tables of a store at one moment, by level. */
 export class Levels {

@@ -1,8 +1,8 @@
-import { isZero, logRecords } from "./log-format.js";
-import { corruptLog } from "./log-tail.js";
-import type { RecordCursor } from "./record-cursor.js";
-import { readVarint } from "./varint.js";
-import { unknownFormat } from "./version-edit.js";
+import { isZero, logRecords } from "./log-format.ts";
+import { corruptLog } from "./log-tail.ts";
+import type { RecordCursor } from "./record-cursor.ts";
+import { readVarint } from "./varint.ts";
+import { unknownFormat } from "./version-edit.ts";
 
 /**
  * A change of one record in a log. It has no Buffers of its own, since a commit may have millions.

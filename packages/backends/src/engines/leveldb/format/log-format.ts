@@ -1,5 +1,5 @@
 import { crc32c } from "@kvorum/base/checksum";
-import { unmask } from "./masked-checksum.js";
+import { unmask } from "./masked-checksum.ts";
 
 export const BLOCK_BYTES = 32_768;
 export const HEADER_BYTES = 7;

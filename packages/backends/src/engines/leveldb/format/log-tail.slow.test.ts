@@ -12,11 +12,11 @@ import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Op } from "../../../port/port.js";
-import { engine } from "../engine.js";
-import { FIRST_KEY } from "../key-codec.js";
-import { openStore } from "../open-store.js";
-import { BLOCK_BYTES } from "./log-format.js";
+import type { Op } from "../../../port/port.ts";
+import { engine } from "../engine.ts";
+import { FIRST_KEY } from "../key-codec.ts";
+import { openStore } from "../open-store.ts";
+import { BLOCK_BYTES } from "./log-format.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);

@@ -1,5 +1,5 @@
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
+import { BackendError } from "../../../port/port.ts";
 import {
   BLOCK_BYTES,
   endOfBlock,
@@ -8,7 +8,7 @@ import {
   HEADER_BYTES,
   isWhole,
   isZero,
-} from "./log-format.js";
+} from "./log-format.ts";
 
 const SECTOR_BYTES = 512;
 

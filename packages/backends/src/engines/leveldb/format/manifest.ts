@@ -1,8 +1,8 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { basename, join } from "node:path";
-import { LEVELDB_MANIFEST_READ_BYTES } from "../limits.js";
-import { BLOCK_BYTES, logRecords, type OpenLog } from "./log-format.js";
-import { applyEdit, type ChangingFiles, type LiveFiles } from "./version-edit.js";
+import { LEVELDB_MANIFEST_READ_BYTES } from "../limits.ts";
+import { BLOCK_BYTES, logRecords, type OpenLog } from "./log-format.ts";
+import { applyEdit, type ChangingFiles, type LiveFiles } from "./version-edit.ts";
 
 /**
  * A store's manifest: the log of changes to its live files. It grows while the store is open, so

@@ -1,7 +1,7 @@
-import { isZero } from "./log-format.js";
-import { checkLogTail } from "./log-tail.js";
-import { Manifest } from "./manifest.js";
-import type { LiveFiles } from "./version-edit.js";
+import { isZero } from "./log-format.ts";
+import { checkLogTail } from "./log-tail.ts";
+import { Manifest } from "./manifest.ts";
+import type { LiveFiles } from "./version-edit.ts";
 
 /**
  * The files that LevelDB will use when it opens the directory; undefined if the directory is new or

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type RecordCursor, RecordMerge } from "./record-cursor.js";
+import { type RecordCursor, RecordMerge } from "./record-cursor.ts";
 
 const RANGE = { gte: Buffer.from("a"), lt: Buffer.from("z") };
 

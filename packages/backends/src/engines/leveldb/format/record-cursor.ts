@@ -1,5 +1,5 @@
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
+import { BackendError } from "../../../port/port.ts";
 
 /**
  * A cursor in one sorted run of a store: record versions by key, the newest version first. Its

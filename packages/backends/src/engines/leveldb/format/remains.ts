@@ -4,25 +4,25 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Remains, Remnant } from "../../../port/fast-paths.js";
-import { BackendError, type Bucket } from "../../../port/port.js";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { isConsistentIndex } from "../../../shared/digest/store-digest.js";
-import { missingFile } from "../../../shared/errors/missing-file.js";
-import { filesOf } from "../../../shared/os/directory.js";
-import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.js";
-import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.js";
-import { FIRST_KEY, LAST_KEY, storedRange } from "../key-codec.js";
-import { Levels } from "./levels.js";
-import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.js";
-import { fileNumber } from "./manifest.js";
-import { readLiveFiles } from "./read-live-files.js";
-import { type RecordCursor, RecordMerge } from "./record-cursor.js";
-import { blocksIn, TableCursor } from "./table-cursor.js";
-import { TableFiles } from "./table-files.js";
-import { type IndexEntry, type OpenTable, SUFFIX_BYTES } from "./table-format.js";
-import { readLog } from "./verify-logs.js";
-import type { LiveFiles, LiveTable } from "./version-edit.js";
+import type { Remains, Remnant } from "../../../port/fast-paths.ts";
+import { BackendError, type Bucket } from "../../../port/port.ts";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { isConsistentIndex } from "../../../shared/digest/store-digest.ts";
+import { missingFile } from "../../../shared/errors/missing-file.ts";
+import { filesOf } from "../../../shared/os/directory.ts";
+import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.ts";
+import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.ts";
+import { FIRST_KEY, LAST_KEY, storedRange } from "../key-codec.ts";
+import { Levels } from "./levels.ts";
+import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.ts";
+import { fileNumber } from "./manifest.ts";
+import { readLiveFiles } from "./read-live-files.ts";
+import { type RecordCursor, RecordMerge } from "./record-cursor.ts";
+import { blocksIn, TableCursor } from "./table-cursor.ts";
+import { TableFiles } from "./table-files.ts";
+import { type IndexEntry, type OpenTable, SUFFIX_BYTES } from "./table-format.ts";
+import { readLog } from "./verify-logs.ts";
+import type { LiveFiles, LiveTable } from "./version-edit.ts";
 
 /**
  * Opens a corrupt store for salvage.

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { inflateSnappy } from "./snappy.js";
+import { inflateSnappy } from "./snappy.ts";
 
 test.each([
   ["a literal", `0b28${hex("hello world")}`, "hello world"],

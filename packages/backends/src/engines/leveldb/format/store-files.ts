@@ -1,16 +1,16 @@
 import { readSync } from "node:fs";
 import { basename } from "node:path";
-import type { SentFile } from "../../../port/packed-formats.js";
-import type { HeldFiles } from "../recovery/held-files.js";
-import type { CheckedBlocks } from "./checked-blocks.js";
-import { Levels } from "./levels.js";
-import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.js";
-import type { OpenLog } from "./log-format.js";
-import type { RecordCursor, StoredRange } from "./record-cursor.js";
-import { TableCursor } from "./table-cursor.js";
-import { TableFiles } from "./table-files.js";
-import type { OpenTable } from "./table-format.js";
-import { verifyTables } from "./verify-tables.js";
+import type { SentFile } from "../../../port/packed-formats.ts";
+import type { HeldFiles } from "../recovery/held-files.ts";
+import type { CheckedBlocks } from "./checked-blocks.ts";
+import { Levels } from "./levels.ts";
+import { LogCursor, type LoggedVersion, readLogs } from "./log-cursor.ts";
+import type { OpenLog } from "./log-format.ts";
+import type { RecordCursor, StoredRange } from "./record-cursor.ts";
+import { TableCursor } from "./table-cursor.ts";
+import { TableFiles } from "./table-files.ts";
+import type { OpenTable } from "./table-format.ts";
+import { verifyTables } from "./verify-tables.ts";
 
 /**
  * A store's files at one moment: the tables, and the logs of records not yet in a table. They hold

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { engine } from "../engine.js";
+import { engine } from "../engine.ts";
 
 test("LevelDB's notes of a long life don't count for the quota", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));

@@ -1,7 +1,7 @@
 import { readSync } from "node:fs";
-import type { CheckedBlocks } from "./checked-blocks.js";
-import type { RecordCursor, StoredRange } from "./record-cursor.js";
-import { inflateInto, plainLength } from "./snappy.js";
+import type { CheckedBlocks } from "./checked-blocks.ts";
+import type { RecordCursor, StoredRange } from "./record-cursor.ts";
+import { inflateInto, plainLength } from "./snappy.ts";
 import {
   type Block,
   checkBlock,
@@ -11,7 +11,7 @@ import {
   type OpenTable,
   readTable,
   SUFFIX_BYTES,
-} from "./table-format.js";
+} from "./table-format.ts";
 
 /** The most bytes of adjacent blocks that are read at a time. */
 const READ_BYTES = 256 << 10;

@@ -2,7 +2,7 @@ import { mkdtempSync, readSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { TableFiles } from "./table-files.js";
+import { TableFiles } from "./table-files.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-table-files-"));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { LEVELDB_VIEW_TABLES_MAX } from "../limits.js";
-import { type OpenTable, readTable, type TableParts } from "./table-format.js";
+import { LEVELDB_VIEW_TABLES_MAX } from "../limits.ts";
+import { type OpenTable, readTable, type TableParts } from "./table-format.ts";
 
 interface Opened {
   readonly descriptor: number;

@@ -1,11 +1,11 @@
 import { fstatSync, readSync } from "node:fs";
 import { REPAIR_MEMBER } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
-import { BackendError } from "../../../port/port.js";
-import { unmask } from "./masked-checksum.js";
-import { inflateSnappy } from "./snappy.js";
-import { readVarint } from "./varint.js";
-import { unknownFormat } from "./version-edit.js";
+import { BackendError } from "../../../port/port.ts";
+import { unmask } from "./masked-checksum.ts";
+import { inflateSnappy } from "./snappy.ts";
+import { readVarint } from "./varint.ts";
+import { unknownFormat } from "./version-edit.ts";
 
 const FOOTER_BYTES = 48;
 const MAGIC = Buffer.from("57fb808b247547db", "hex");

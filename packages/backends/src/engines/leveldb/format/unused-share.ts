@@ -1,11 +1,11 @@
-import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
-import type { LeveldbStore } from "../open-store.js";
-import { Levels } from "./levels.js";
-import type { StoredRange } from "./record-cursor.js";
-import { blocksIn, TableCursor } from "./table-cursor.js";
-import { TableFiles } from "./table-files.js";
-import type { IndexEntry, OpenTable } from "./table-format.js";
-import type { LiveTable } from "./version-edit.js";
+import { FIRST_KEY, LAST_KEY } from "../key-codec.ts";
+import type { LeveldbStore } from "../open-store.ts";
+import { Levels } from "./levels.ts";
+import type { StoredRange } from "./record-cursor.ts";
+import { blocksIn, TableCursor } from "./table-cursor.ts";
+import { TableFiles } from "./table-files.ts";
+import type { IndexEntry, OpenTable } from "./table-format.ts";
+import type { LiveTable } from "./version-edit.ts";
 
 /** The blocks that are sampled per table. That makes about 32 samples for 32 MiB of tables. */
 const BLOCKS_LOOKED_AT = 8;

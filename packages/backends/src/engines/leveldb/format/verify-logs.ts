@@ -1,13 +1,13 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
-import { missingFile } from "../../../shared/errors/missing-file.js";
-import { filesOf } from "../../../shared/os/directory.js";
-import { isZero, logRecords } from "./log-format.js";
-import { checkLogTail, corruptLog } from "./log-tail.js";
-import { fileNumber } from "./manifest.js";
-import type { LiveFiles } from "./version-edit.js";
+import { BackendError } from "../../../port/port.ts";
+import { missingFile } from "../../../shared/errors/missing-file.ts";
+import { filesOf } from "../../../shared/os/directory.ts";
+import { isZero, logRecords } from "./log-format.ts";
+import { checkLogTail, corruptLog } from "./log-tail.ts";
+import { fileNumber } from "./manifest.ts";
+import type { LiveFiles } from "./version-edit.ts";
 
 /**
  * Checks the logs before LevelDB opens the store. Its replay silently skips what is corrupt or

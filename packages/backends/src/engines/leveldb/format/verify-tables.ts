@@ -1,5 +1,5 @@
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import type { CheckedBlocks } from "./checked-blocks.js";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import type { CheckedBlocks } from "./checked-blocks.ts";
 import {
   type Block,
   checkBlock,
@@ -7,7 +7,7 @@ import {
   type OpenTable,
   readAt,
   readTable,
-} from "./table-format.js";
+} from "./table-format.ts";
 
 const READ_BYTES = 1 << 20;
 

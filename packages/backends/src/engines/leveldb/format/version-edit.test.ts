@@ -11,9 +11,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crc32c } from "@kvorum/base/checksum";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { engine } from "../engine.js";
-import { fragmentOf, mask } from "./test-log.js";
-import { readVarint } from "./varint.js";
+import { engine } from "../engine.ts";
+import { fragmentOf, mask } from "./test-log.ts";
+import { readVarint } from "./varint.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-format-"));
 const source = join(parent, "source");

@@ -1,6 +1,6 @@
 import { asBuffer } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
-import { readVarint } from "./varint.js";
+import { BackendError } from "../../../port/port.ts";
+import { readVarint } from "./varint.ts";
 
 /** The files that LevelDB uses; others in the directory are leftovers that it removes. */
 export interface LiveFiles {

@@ -1,14 +1,14 @@
 import { closeSync, fstatSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
-import { BackendError } from "../../../port/port.js";
-import type { OpenLog } from "../format/log-format.js";
-import { fileNumber, type Manifest } from "../format/manifest.js";
-import type { LiveFiles, LiveTable } from "../format/version-edit.js";
-import { FIRST_KEY } from "../key-codec.js";
-import { LEVELDB_HOLD_ATTEMPTS_MAX, LEVELDB_REPLACED_BYTES_MAX } from "../limits.js";
-import type { LeveldbStore } from "../open-store.js";
-import { linkReplaced, removeLinks } from "./table-links.js";
+import { BackendError } from "../../../port/port.ts";
+import type { OpenLog } from "../format/log-format.ts";
+import { fileNumber, type Manifest } from "../format/manifest.ts";
+import type { LiveFiles, LiveTable } from "../format/version-edit.ts";
+import { FIRST_KEY } from "../key-codec.ts";
+import { LEVELDB_HOLD_ATTEMPTS_MAX, LEVELDB_REPLACED_BYTES_MAX } from "../limits.ts";
+import type { LeveldbStore } from "../open-store.ts";
+import { linkReplaced, removeLinks } from "./table-links.ts";
 
 /** The files of a store at one moment; they can be read until they are let go. */
 export interface HeldFiles {

@@ -3,17 +3,17 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { writeSealed } from "../../../shared/checksum/record-checksum.js";
-import { engine } from "../engine.js";
-import { logRecords } from "../format/log-format.js";
-import { Manifest } from "../format/manifest.js";
-import { readLiveFiles } from "../format/read-live-files.js";
-import { fragmentOf } from "../format/test-log.js";
-import { readVarint } from "../format/varint.js";
-import { FIRST_KEY, LAST_KEY, storedKey } from "../key-codec.js";
-import { LEVELDB_TABLE_BYTES } from "../limits.js";
-import { openStore } from "../open-store.js";
-import { partedKeys } from "./join-versions.js";
+import { writeSealed } from "../../../shared/checksum/record-checksum.ts";
+import { engine } from "../engine.ts";
+import { logRecords } from "../format/log-format.ts";
+import { Manifest } from "../format/manifest.ts";
+import { readLiveFiles } from "../format/read-live-files.ts";
+import { fragmentOf } from "../format/test-log.ts";
+import { readVarint } from "../format/varint.ts";
+import { FIRST_KEY, LAST_KEY, storedKey } from "../key-codec.ts";
+import { LEVELDB_TABLE_BYTES } from "../limits.ts";
+import { openStore } from "../open-store.ts";
+import { partedKeys } from "./join-versions.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-parted-"));
 /** A store with four versions of one key in two tables of a level, as snapshots have left it. */

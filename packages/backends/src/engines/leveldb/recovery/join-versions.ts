@@ -1,13 +1,13 @@
 import { assert } from "@kvorum/base";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { CheckedBlocks } from "../format/checked-blocks.js";
-import { Manifest } from "../format/manifest.js";
-import { RecordMerge, type StoredRange } from "../format/record-cursor.js";
-import { StoreFiles } from "../format/store-files.js";
-import type { LiveFiles, LiveTable } from "../format/version-edit.js";
-import { FIRST_KEY, LAST_KEY } from "../key-codec.js";
-import type { LeveldbStore } from "../open-store.js";
-import { type HoldOptions, holdFiles } from "./held-files.js";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { CheckedBlocks } from "../format/checked-blocks.ts";
+import { Manifest } from "../format/manifest.ts";
+import { RecordMerge, type StoredRange } from "../format/record-cursor.ts";
+import { StoreFiles } from "../format/store-files.ts";
+import type { LiveFiles, LiveTable } from "../format/version-edit.ts";
+import { FIRST_KEY, LAST_KEY } from "../key-codec.ts";
+import type { LeveldbStore } from "../open-store.ts";
+import { type HoldOptions, holdFiles } from "./held-files.ts";
 
 /** All buckets but that of revisions, which is nearly all of a store. */
 const SMALL_BUCKETS: readonly StoredRange[] = [

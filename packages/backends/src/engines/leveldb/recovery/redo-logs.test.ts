@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Op } from "../../../port/port.js";
-import { engine } from "../engine.js";
+import type { Op } from "../../../port/port.ts";
+import { engine } from "../engine.ts";
 
 const change = (key: string, value?: string): Op => ({
   bucket: "key",

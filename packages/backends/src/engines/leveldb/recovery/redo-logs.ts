@@ -1,6 +1,6 @@
-import { LogCursor, readLogs } from "../format/log-cursor.js";
-import type { ReadLog } from "../format/verify-logs.js";
-import type { LeveldbStore } from "../open-store.js";
+import { LogCursor, readLogs } from "../format/log-cursor.ts";
+import type { ReadLog } from "../format/verify-logs.ts";
+import type { LeveldbStore } from "../open-store.ts";
 
 /**
  * Rewrites, as one commit, whatever LevelDB skipped when it replayed its logs. If LevelDB can't

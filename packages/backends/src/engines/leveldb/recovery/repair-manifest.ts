@@ -1,6 +1,6 @@
 import { rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
-import { Manifest } from "../format/manifest.js";
+import { Manifest } from "../format/manifest.ts";
 
 /**
  * Repairs a manifest whose last record was torn by a power loss, which makes LevelDB refuse the

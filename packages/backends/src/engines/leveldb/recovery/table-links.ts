@@ -1,10 +1,10 @@
 import { linkSync } from "node:fs";
 import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { fileNumber } from "../format/manifest.js";
-import { readLiveFiles } from "../format/read-live-files.js";
-import { tableName } from "../format/table-files.js";
-import type { LiveFiles, LiveTable } from "../format/version-edit.js";
+import { fileNumber } from "../format/manifest.ts";
+import { readLiveFiles } from "../format/read-live-files.ts";
+import { tableName } from "../format/table-files.ts";
+import type { LiveFiles, LiveTable } from "../format/version-edit.ts";
 
 /** Tables that are held by hard links in a directory of their own. */
 export interface LinkedTables {

@@ -1,13 +1,13 @@
 import { rmdirSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
-import { BlockIndexes } from "../format/block-indexes.js";
-import { CheckedBlocks } from "../format/checked-blocks.js";
-import { Levels } from "../format/levels.js";
-import type { StoredRange } from "../format/record-cursor.js";
-import { TableFiles, tableName } from "../format/table-files.js";
-import { checkBlocks, verifyTables } from "../format/verify-tables.js";
-import { type LiveTable, withBuffers } from "../format/version-edit.js";
-import type { LinkedTables } from "./table-links.js";
+import { BlockIndexes } from "../format/block-indexes.ts";
+import { CheckedBlocks } from "../format/checked-blocks.ts";
+import { Levels } from "../format/levels.ts";
+import type { StoredRange } from "../format/record-cursor.ts";
+import { TableFiles, tableName } from "../format/table-files.ts";
+import { checkBlocks, verifyTables } from "../format/verify-tables.ts";
+import { type LiveTable, withBuffers } from "../format/version-edit.ts";
+import type { LinkedTables } from "./table-links.ts";
 
 /**
  * The tables that a store was opened with, until the large part of each has been checked. LevelDB

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { engine } from "../engine.js";
+import { engine } from "../engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-missing-"));
 afterAll(() => rmSync(parent, { recursive: true }));

@@ -1,13 +1,13 @@
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
-import type { BackendError } from "../../../port/port.js";
-import { missingFile } from "../../../shared/errors/missing-file.js";
-import { filesOf } from "../../../shared/os/directory.js";
-import { Manifest } from "../format/manifest.js";
-import { TableFiles, tableName } from "../format/table-files.js";
-import { verifyTables } from "../format/verify-tables.js";
-import type { LiveFiles } from "../format/version-edit.js";
-import { type LinkedTables, leftUnchecked, linkTables, removeLinks } from "./table-links.js";
+import type { BackendError } from "../../../port/port.ts";
+import { missingFile } from "../../../shared/errors/missing-file.ts";
+import { filesOf } from "../../../shared/os/directory.ts";
+import { Manifest } from "../format/manifest.ts";
+import { TableFiles, tableName } from "../format/table-files.ts";
+import { verifyTables } from "../format/verify-tables.ts";
+import type { LiveFiles } from "../format/version-edit.ts";
+import { type LinkedTables, leftUnchecked, linkTables, removeLinks } from "./table-links.ts";
 
 /** @throws BackendError "CORRUPT" naming a table that an earlier run has left unchecked */
 export async function verifyLeftOver(directory: string): Promise<void> {

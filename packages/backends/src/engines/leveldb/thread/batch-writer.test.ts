@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { packOps } from "../../../shared/commit/packed-ops.js";
-import { storedKey } from "../key-codec.js";
-import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.js";
-import { openStore } from "../open-store.js";
-import { BatchWriter } from "./batch-writer.js";
+import { packOps } from "../../../shared/commit/packed-ops.ts";
+import { storedKey } from "../key-codec.ts";
+import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.ts";
+import { openStore } from "../open-store.ts";
+import { BatchWriter } from "./batch-writer.ts";
 
 test("commits share one batch, which forgets each of them and is given up once huge ones have ended", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-batch-"));

@@ -1,8 +1,8 @@
-import { unpackOps } from "../../../shared/commit/packed-ops.js";
-import type { ValueEncoding } from "../../../shared/compression/value-encoding.js";
-import { prefixInto } from "../key-codec.js";
-import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.js";
-import type { LeveldbStore } from "../open-store.js";
+import { unpackOps } from "../../../shared/commit/packed-ops.ts";
+import type { ValueEncoding } from "../../../shared/compression/value-encoding.ts";
+import { prefixInto } from "../key-codec.ts";
+import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.ts";
+import type { LeveldbStore } from "../open-store.ts";
 
 /**
  * The private methods of a chained batch. Unlike the public ones, they may be called again after a

@@ -1,7 +1,7 @@
-import type { ValueEncoding } from "../../../shared/compression/value-encoding.js";
-import type { Backlog } from "../format/backlog.js";
-import type { LiveTable } from "../format/version-edit.js";
-import type { LinkedTables } from "../recovery/table-links.js";
+import type { ValueEncoding } from "../../../shared/compression/value-encoding.ts";
+import type { Backlog } from "../format/backlog.ts";
+import type { LiveTable } from "../format/version-edit.ts";
+import type { LinkedTables } from "../recovery/table-links.ts";
 
 /** What the thread is started with. */
 export interface StoreThreadData {

@@ -1,15 +1,15 @@
 import { messageOf, turn } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { PackedRecords, SentFile } from "../../../port/packed-formats.js";
-import { BackendError, type Bucket, type ScanRange } from "../../../port/port.js";
-import { CheckedBuilder } from "../../../shared/checksum/checked-builder.js";
-import type { BatchMemory } from "../../../shared/scan/batch-memory.js";
-import type { ServedView } from "../../../shared/scan/serve-scans.js";
-import type { ServedVerification } from "../../../shared/scan/serve-verification.js";
-import { RecordMerge } from "../format/record-cursor.js";
-import type { StoreFiles } from "../format/store-files.js";
-import { storedRange } from "../key-codec.js";
-import type { UnverifiedTables } from "../recovery/unverified-tables.js";
+import type { PackedRecords, SentFile } from "../../../port/packed-formats.ts";
+import { BackendError, type Bucket, type ScanRange } from "../../../port/port.ts";
+import { CheckedBuilder } from "../../../shared/checksum/checked-builder.ts";
+import type { BatchMemory } from "../../../shared/scan/batch-memory.ts";
+import type { ServedView } from "../../../shared/scan/serve-scans.ts";
+import type { ServedVerification } from "../../../shared/scan/serve-verification.ts";
+import { RecordMerge } from "../format/record-cursor.ts";
+import type { StoreFiles } from "../format/store-files.ts";
+import { storedRange } from "../key-codec.ts";
+import type { UnverifiedTables } from "../recovery/unverified-tables.ts";
 
 const NAMES_TABLE = /\d{6}\.ldb\b/;
 

@@ -2,29 +2,29 @@ import { accessSync, closeSync, fdatasyncSync, openSync, writeSync } from "node:
 import { dirname } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { deletedKeys } from "../../../shared/commit/packed-ops.js";
-import { type ServedStore, serveCommits } from "../../../shared/commit/serve-commits.js";
-import { loadZstd } from "../../../shared/compression/load-zstd.js";
-import type { ValueEncoding } from "../../../shared/compression/value-encoding.js";
-import { toBackendError } from "../../../shared/errors/backend-errors.js";
-import { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { warnThrough } from "../../../shared/thread/messages.js";
-import { copyFile } from "../data-file.js";
-import { StoreCopy } from "../defragment/store-copy.js";
+import { BackendError } from "../../../port/port.ts";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { deletedKeys } from "../../../shared/commit/packed-ops.ts";
+import { type ServedStore, serveCommits } from "../../../shared/commit/serve-commits.ts";
+import { loadZstd } from "../../../shared/compression/load-zstd.ts";
+import type { ValueEncoding } from "../../../shared/compression/value-encoding.ts";
+import { toBackendError } from "../../../shared/errors/backend-errors.ts";
+import { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { warnThrough } from "../../../shared/thread/messages.ts";
+import { copyFile } from "../data-file.ts";
+import { StoreCopy } from "../defragment/store-copy.ts";
 import {
   type Environment,
   openEnvironment,
   openUnsyncedEnvironment,
   statOf,
-} from "../environment.js";
-import { prefetchRecords } from "../format/prefetch-records.js";
-import { LMDB_COPY_SYNC_BYTES } from "../limits.js";
-import { SparseTail } from "../recovery/sparse-tail.js";
-import { passGate } from "./exit-gate.js";
-import type { CommitThreadData, Result, Work } from "./messages.js";
-import { writeOps } from "./write-ops.js";
+} from "../environment.ts";
+import { prefetchRecords } from "../format/prefetch-records.ts";
+import { LMDB_COPY_SYNC_BYTES } from "../limits.ts";
+import { SparseTail } from "../recovery/sparse-tail.ts";
+import { passGate } from "./exit-gate.ts";
+import type { CommitThreadData, Result, Work } from "./messages.ts";
+import { writeOps } from "./write-ops.ts";
 
 /** The errno EIO, which LMDB also reports for a short write on a full disk. */
 const EIO = 5;

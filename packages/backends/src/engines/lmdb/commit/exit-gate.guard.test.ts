@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { engine } from "../engine.js";
+import { engine } from "../engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-exit-"));
 afterAll(() => rmSync(parent, { recursive: true }));

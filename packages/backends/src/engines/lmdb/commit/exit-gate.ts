@@ -1,5 +1,5 @@
 import { runInThisContext } from "node:vm";
-import { LMDB_EXIT_WAIT_MS } from "../limits.js";
+import { LMDB_EXIT_WAIT_MS } from "../limits.ts";
 
 /**
  * Lets the commit thread end its transaction before the process exits. Node can stop a thread at

@@ -1,6 +1,6 @@
-import type { BackendStat } from "../../../port/port.js";
-import type { CommitThread } from "../../../shared/commit/commit-thread.js";
-import type { ValueEncoding } from "../../../shared/compression/value-encoding.js";
+import type { BackendStat } from "../../../port/port.ts";
+import type { CommitThread } from "../../../shared/commit/commit-thread.ts";
+import type { ValueEncoding } from "../../../shared/compression/value-encoding.ts";
 
 /** The store's requests to its commit thread, other than commits. */
 export type Work =

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import { engine } from "../engine.js";
+import { engine } from "../engine.ts";
 
 const PROGRAM = `
 const { engine } = await import("${new URL("../../../../dist/engines/lmdb/engine.js", import.meta.url)}");

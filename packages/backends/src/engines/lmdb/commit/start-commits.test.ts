@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { engine } from "../engine.js";
+import { engine } from "../engine.ts";
 
 const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0, lateError: "" }));
 

@@ -2,18 +2,18 @@ import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
 import { messageOf } from "@kvorum/base";
 import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
-import type { OpenOptions } from "../../../port/port.js";
-import { CommitThread } from "../../../shared/commit/commit-thread.js";
-import { EngineThread } from "../../../shared/thread/engine-thread.js";
+import type { OpenOptions } from "../../../port/port.ts";
+import { CommitThread } from "../../../shared/commit/commit-thread.ts";
+import { EngineThread } from "../../../shared/thread/engine-thread.ts";
 import {
   THREAD_DESCRIPTORS,
   THREAD_LOAD_RETRIES,
   THREAD_START_PAUSE_MS,
   THREAD_START_PAUSE_MS_MAX,
   THREAD_START_WAIT_MS,
-} from "../limits.js";
-import { ExitGate } from "./exit-gate.js";
-import type { Commits, CommitThreadData } from "./messages.js";
+} from "../limits.ts";
+import { ExitGate } from "./exit-gate.ts";
+import type { Commits, CommitThreadData } from "./messages.ts";
 
 /** Starts the thread that writes to `file`. @throws Error as `startThread` does */
 export function startCommits(

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { Op } from "../../../port/port.js";
-import { engine } from "../engine.js";
+import type { Op } from "../../../port/port.ts";
+import { engine } from "../engine.ts";
 
 async function open() {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-ops-"));

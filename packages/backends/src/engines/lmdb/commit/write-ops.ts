@@ -1,10 +1,10 @@
-import { BUCKETS, type Bucket } from "../../../port/port.js";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { CHECKSUM_BYTES, writeSealed } from "../../../shared/checksum/record-checksum.js";
-import { unpackOps } from "../../../shared/commit/packed-ops.js";
-import type { ValueEncoding } from "../../../shared/compression/value-encoding.js";
-import type { Environment } from "../environment.js";
-import { isLongKey, joinLong, storedKey } from "../key-codec.js";
+import { BUCKETS, type Bucket } from "../../../port/port.ts";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { CHECKSUM_BYTES, writeSealed } from "../../../shared/checksum/record-checksum.ts";
+import { unpackOps } from "../../../shared/commit/packed-ops.ts";
+import type { ValueEncoding } from "../../../shared/compression/value-encoding.ts";
+import type { Environment } from "../environment.ts";
+import { isLongKey, joinLong, storedKey } from "../key-codec.ts";
 
 const BUCKETS_BY_ID: Bucket[] = [];
 for (const bucket of BUCKETS) BUCKETS_BY_ID[BUCKET_IDS[bucket]] = bucket;

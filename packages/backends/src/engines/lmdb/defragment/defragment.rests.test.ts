@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { Work } from "../commit/messages.js";
-import { copyFile, dataFile } from "../data-file.js";
-import { openEnvironment } from "../environment.js";
-import { LMDB_COPY_STEP_BYTES, LMDB_COPY_URGENT_BYTES } from "../limits.js";
-import { type DefragmentHost, defragment } from "./defragment.js";
+import type { Work } from "../commit/messages.ts";
+import { copyFile, dataFile } from "../data-file.ts";
+import { openEnvironment } from "../environment.ts";
+import { LMDB_COPY_STEP_BYTES, LMDB_COPY_URGENT_BYTES } from "../limits.ts";
+import { type DefragmentHost, defragment } from "./defragment.ts";
 
 test("a defragmentation rests after each step, unless commits have made it large", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-rests-"));

@@ -20,11 +20,11 @@ import {
   BackendError,
   type DefragmentProgress,
   type Op,
-} from "../../../port/port.js";
-import { explainWrite } from "../../../shared/os/write-error.js";
-import { engine } from "../engine.js";
-import { openEnvironment } from "../environment.js";
-import { StoreCopy } from "./store-copy.js";
+} from "../../../port/port.ts";
+import { explainWrite } from "../../../shared/os/write-error.ts";
+import { engine } from "../engine.ts";
+import { openEnvironment } from "../environment.ts";
+import { StoreCopy } from "./store-copy.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-defragment-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));

@@ -1,19 +1,19 @@
 import { cleanUpAfter, Pacer } from "@kvorum/base";
 import { type FileHandle, nodeClock, open, rename } from "@kvorum/base/node";
-import type { BackendError, DefragmentProgress } from "../../../port/port.js";
-import { toBackendError } from "../../../shared/errors/backend-errors.js";
-import { checkFreeSpace } from "../../../shared/os/check-free-space.js";
-import { syncDirectory } from "../../../shared/os/directory.js";
-import { explainWrite } from "../../../shared/os/write-error.js";
-import type { Commits } from "../commit/messages.js";
-import { copyFile, dataFile, numberOf, removeData } from "../data-file.js";
-import { type Environment, openEnvironment, statOf } from "../environment.js";
+import type { BackendError, DefragmentProgress } from "../../../port/port.ts";
+import { toBackendError } from "../../../shared/errors/backend-errors.ts";
+import { checkFreeSpace } from "../../../shared/os/check-free-space.ts";
+import { syncDirectory } from "../../../shared/os/directory.ts";
+import { explainWrite } from "../../../shared/os/write-error.ts";
+import type { Commits } from "../commit/messages.ts";
+import { copyFile, dataFile, numberOf, removeData } from "../data-file.ts";
+import { type Environment, openEnvironment, statOf } from "../environment.ts";
 import {
   LMDB_COPY_SYNC_BYTES,
   LMDB_COPY_URGENT_BYTES,
   LMDB_EMPTY_COPY_BYTES,
   LMDB_SLEEP_RATIO,
-} from "../limits.js";
+} from "../limits.ts";
 
 /** What a defragmentation needs of the store. */
 export interface DefragmentHost {

@@ -1,12 +1,12 @@
 import { closeSync, openSync } from "node:fs";
-import { BackendError, BUCKETS, type Bucket } from "../../../port/port.js";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import type { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { type Environment, entriesOf, openUnsyncedEnvironment, statOf } from "../environment.js";
-import { leavesBytes, TreeScan } from "../format/tree-scan.js";
-import { readTables } from "../format/verify.js";
-import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.js";
-import { SparseTail } from "../recovery/sparse-tail.js";
+import { BackendError, BUCKETS, type Bucket } from "../../../port/port.ts";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import type { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { type Environment, entriesOf, openUnsyncedEnvironment, statOf } from "../environment.ts";
+import { leavesBytes, TreeScan } from "../format/tree-scan.ts";
+import { readTables } from "../format/verify.ts";
+import { LMDB_COPY_PER_COMMITTED_BYTE, LMDB_COPY_STEP_BYTES } from "../limits.ts";
+import { SparseTail } from "../recovery/sparse-tail.ts";
 
 export interface StoreCopyOptions {
   readonly stepBytes?: number;

@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { BatchMemory } from "../../../shared/scan/batch-memory.js";
-import { PackedBatch } from "../../../shared/scan/packed-batch.js";
-import { engine } from "../engine.js";
-import { HEAD_BYTES, storedKey } from "../key-codec.js";
-import { FileView } from "./file-view.js";
+import { BatchMemory } from "../../../shared/scan/batch-memory.ts";
+import { PackedBatch } from "../../../shared/scan/packed-batch.ts";
+import { engine } from "../engine.ts";
+import { HEAD_BYTES, storedKey } from "../key-codec.ts";
+import { FileView } from "./file-view.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-view-"));
 const file = join(directory, "data.000001.mdb");

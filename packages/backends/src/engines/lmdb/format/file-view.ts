@@ -1,19 +1,19 @@
 import { closeSync, openSync } from "node:fs";
 import { asBuffer, compareBytes } from "@kvorum/base";
-import type { PackedRecords } from "../../../port/packed-formats.js";
-import type { Bucket, ScanRange } from "../../../port/port.js";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { CheckedBuilder } from "../../../shared/checksum/checked-builder.js";
+import type { PackedRecords } from "../../../port/packed-formats.ts";
+import type { Bucket, ScanRange } from "../../../port/port.ts";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { CheckedBuilder } from "../../../shared/checksum/checked-builder.ts";
 import {
   CHECKSUM_BYTES,
   corruptRecord,
   RunChecksum,
-} from "../../../shared/checksum/record-checksum.js";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import { SCAN_WAITING_BATCHES } from "../../../shared/limits.js";
-import type { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import type { BatchMemory } from "../../../shared/scan/batch-memory.js";
-import type { ServedView } from "../../../shared/scan/serve-scans.js";
+} from "../../../shared/checksum/record-checksum.ts";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import { SCAN_WAITING_BATCHES } from "../../../shared/limits.ts";
+import type { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import type { BatchMemory } from "../../../shared/scan/batch-memory.ts";
+import type { ServedView } from "../../../shared/scan/serve-scans.ts";
 import {
   aboveHead,
   firstFrom,
@@ -22,10 +22,10 @@ import {
   isLongKey,
   splitLong,
   storedKey,
-} from "../key-codec.js";
-import type { Tree } from "./page-format.js";
-import { leavesBytes, TreeScan } from "./tree-scan.js";
-import { readTables, verifyRange } from "./verify.js";
+} from "../key-codec.ts";
+import type { Tree } from "./page-format.ts";
+import { leavesBytes, TreeScan } from "./tree-scan.ts";
+import { readTables, verifyRange } from "./verify.ts";
 
 export interface ViewParameters {
   readonly file: string;

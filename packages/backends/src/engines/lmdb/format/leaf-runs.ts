@@ -1,12 +1,12 @@
 import { readSync } from "node:fs";
-import { READ_AHEAD_PAGES_MAX } from "../../../shared/limits.js";
-import { type HintedFile, pagesFrom, type ReadAhead } from "../../../shared/prefetch/read-ahead.js";
+import { READ_AHEAD_PAGES_MAX } from "../../../shared/limits.ts";
+import { type HintedFile, pagesFrom, type ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
 import {
   LMDB_RUN_PAGES_MAX,
   LMDB_SCATTERED_RUN_PAGES,
   LMDB_VALUES_AHEAD_PAGES,
-} from "../limits.js";
-import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.js";
+} from "../limits.ts";
+import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.ts";
 
 export interface LeafFile extends HintedFile {
   /** Prefetches pages. Without it, each page that is not cached costs its own wait for the disk. */

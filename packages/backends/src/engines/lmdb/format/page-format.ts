@@ -1,7 +1,7 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
-import { otherFormat } from "../../../shared/errors/other-format.js";
+import { BackendError } from "../../../port/port.ts";
+import { otherFormat } from "../../../shared/errors/other-format.ts";
 
 /** The record that describes a B+tree: its root, its depth and its counts. LMDB calls it MDB_db. */
 export interface Tree {

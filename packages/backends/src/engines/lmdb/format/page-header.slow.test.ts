@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
-import type { Op } from "../../../port/port.js";
-import { dataFile } from "../data-file.js";
-import { engine } from "../engine.js";
-import { BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES, OVERFLOW } from "./page-format.js";
-import { verifyDataFile } from "./test-verify.js";
+import type { Op } from "../../../port/port.ts";
+import { dataFile } from "../data-file.ts";
+import { engine } from "../engine.ts";
+import { BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES, OVERFLOW } from "./page-format.ts";
+import { verifyDataFile } from "./test-verify.ts";
 
 const PAGE_BYTES = 4_096;
 const CORRUPT = { code: "CORRUPT" };

@@ -1,5 +1,5 @@
-import type { PageAt } from "./page-file.js";
-import { HEADER_BYTES, KIND } from "./page-format.js";
+import type { PageAt } from "./page-file.ts";
+import { HEADER_BYTES, KIND } from "./page-format.ts";
 
 /** What the header of a branch or leaf page must say, given the reference that led to it. */
 export interface ExpectedPage {

@@ -4,9 +4,9 @@ import {
   type Purpose,
   pagesFrom,
   type ReadAhead,
-} from "../../../shared/prefetch/read-ahead.js";
-import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-format.js";
-import { readTables } from "./verify.js";
+} from "../../../shared/prefetch/read-ahead.ts";
+import { BIG_DATA, BRANCH, HEADER_BYTES, KIND, LEAF, NODE_BYTES } from "./page-format.ts";
+import { readTables } from "./verify.ts";
 
 /**
  * Prefetches the pages that lookups of `keys` in the bucket "key" will read. It finds them by

@@ -1,6 +1,6 @@
 import { closeSync, openSync } from "node:fs";
-import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.js";
-import type { Structure } from "./verify.js";
+import { leavesBytes, type RecordVisitor, TreeScan } from "./tree-scan.ts";
+import type { Structure } from "./verify.ts";
 
 /**
  * Looks up records without LMDB, and checks each page on the way. The store uses it for tables that

@@ -1,12 +1,12 @@
 // Reads a damaged data file without LMDB. tree-walk.ts has the layout of the nodes.
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import type { Remains, Remnant } from "../../../port/fast-paths.js";
-import { BUCKETS, type Bucket } from "../../../port/port.js";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.js";
-import { type PageEntry, readTree } from "../../../shared/remains/read-tree.js";
-import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.js";
-import { isLongKey, splitLong } from "../key-codec.js";
+import type { Remains, Remnant } from "../../../port/fast-paths.ts";
+import { BUCKETS, type Bucket } from "../../../port/port.ts";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.ts";
+import { type PageEntry, readTree } from "../../../shared/remains/read-tree.ts";
+import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.ts";
+import { isLongKey, splitLong } from "../key-codec.ts";
 import {
   BIG_DATA,
   BRANCH,
@@ -17,9 +17,9 @@ import {
   newestMeta,
   readMeta,
   readMetaBytes,
-} from "./page-format.js";
-import { nodeBytesOf, nodeCount, padded } from "./page-header.js";
-import { type Table, TreeWalk } from "./tree-walk.js";
+} from "./page-format.ts";
+import { nodeBytesOf, nodeCount, padded } from "./page-header.ts";
+import { type Table, TreeWalk } from "./tree-walk.ts";
 
 /**
  * Opens a data file for a salvage. If the last commit's meta page or list of tables is corrupt, it

@@ -1,4 +1,4 @@
-import { verifyRoots, verifyTables } from "./verify.js";
+import { verifyRoots, verifyTables } from "./verify.ts";
 
 /**
  * Verifies all trees of a data file without pausing.

@@ -1,10 +1,10 @@
 import { readSync } from "node:fs";
 import { compareBytes } from "@kvorum/base";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import { LMDB_RUN_PAGES_MAX } from "../limits.js";
-import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.js";
-import { type LeafFile, leafRuns } from "./leaf-runs.js";
-import type { PageAt } from "./page-file.js";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import { LMDB_RUN_PAGES_MAX } from "../limits.ts";
+import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.ts";
+import { type LeafFile, leafRuns } from "./leaf-runs.ts";
+import type { PageAt } from "./page-file.ts";
 import {
   BIG_DATA,
   BRANCH,
@@ -14,8 +14,8 @@ import {
   NODE_BYTES,
   OVERFLOW,
   type Tree,
-} from "./page-format.js";
-import { isLaterThan, nodeBytesOf, nodeCount, padded } from "./page-header.js";
+} from "./page-format.ts";
+import { isLaterThan, nodeBytesOf, nodeCount, padded } from "./page-header.ts";
 
 /** The file to scan. Its descriptor must stay open for reading until the scan ends. */
 export interface TreeScanOptions extends LeafFile {

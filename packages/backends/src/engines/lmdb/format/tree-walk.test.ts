@@ -2,9 +2,9 @@ import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { engine } from "../engine.js";
-import { PageSet } from "./tree-walk.js";
-import { readTables } from "./verify.js";
+import { engine } from "../engine.ts";
+import { PageSet } from "./tree-walk.ts";
+import { readTables } from "./verify.ts";
 
 test("each page is new once", () => {
   const set = new PageSet();

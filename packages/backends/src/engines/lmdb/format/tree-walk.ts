@@ -1,7 +1,7 @@
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.js";
-import { leafRuns } from "./leaf-runs.js";
-import { type PageAt, PageFile } from "./page-file.js";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import { type Bounds, type Child, childrenOf, type KeyRange } from "./branch-children.ts";
+import { leafRuns } from "./leaf-runs.ts";
+import { type PageAt, PageFile } from "./page-file.ts";
 import {
   BIG_DATA,
   BRANCH,
@@ -12,9 +12,9 @@ import {
   TABLE,
   TREE_BYTES,
   type Tree,
-} from "./page-format.js";
-import { nodeBytesOf, nodeCount, padded } from "./page-header.js";
-import type { TreeScanOptions } from "./tree-scan.js";
+} from "./page-format.ts";
+import { nodeBytesOf, nodeCount, padded } from "./page-header.ts";
+import type { TreeScanOptions } from "./tree-scan.ts";
 
 /** A named table. The main tree has one record for each. */
 export interface Table {

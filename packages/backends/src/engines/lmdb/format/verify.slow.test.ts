@@ -4,12 +4,12 @@ import { join } from "node:path";
 import { bytesToLatin1, createPrng, latin1ToBytes } from "@kvorum/base";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { BackendError, type Op } from "../../../port/port.js";
-import { BatchMemory } from "../../../shared/scan/batch-memory.js";
-import { engine } from "../engine.js";
-import { FileView } from "./file-view.js";
-import { KIND, LEAF } from "./page-format.js";
-import { verifyDataFile } from "./test-verify.js";
+import { BackendError, type Op } from "../../../port/port.ts";
+import { BatchMemory } from "../../../shared/scan/batch-memory.ts";
+import { engine } from "../engine.ts";
+import { FileView } from "./file-view.ts";
+import { KIND, LEAF } from "./page-format.ts";
+import { verifyDataFile } from "./test-verify.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));

@@ -1,9 +1,9 @@
 import { closeSync, fstatSync, openSync } from "node:fs";
-import type { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import type { KeyRange } from "./branch-children.js";
-import { type Meta, newestMeta, type Tree } from "./page-format.js";
-import type { TreeScanOptions } from "./tree-scan.js";
-import { type Table, TreeWalk } from "./tree-walk.js";
+import type { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import type { KeyRange } from "./branch-children.ts";
+import { type Meta, newestMeta, type Tree } from "./page-format.ts";
+import type { TreeScanOptions } from "./tree-scan.ts";
+import { type Table, TreeWalk } from "./tree-walk.ts";
 
 /** The trees of a data file at one moment. */
 export interface Structure {

@@ -1,5 +1,5 @@
 import { type FileHandle, open } from "@kvorum/base/node";
-import { newestMeta, readMetaBytes } from "../format/page-format.js";
+import { newestMeta, readMetaBytes } from "../format/page-format.ts";
 
 /**
  * Makes sure, before a store is opened, that the disk has what LMDB will build on. After a failed

@@ -1,5 +1,5 @@
 import { statfsSync, statSync, truncateSync } from "node:fs";
-import { LMDB_SPARSE_TAIL } from "../limits.js";
+import { LMDB_SPARSE_TAIL } from "../limits.ts";
 
 /** Source: statfs(2). */
 const XFS = 0x5846_5342;

@@ -1,12 +1,12 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { serveScans } from "../../../shared/scan/serve-scans.js";
-import { serveVerification } from "../../../shared/scan/serve-verification.js";
-import { warnThrough } from "../../../shared/thread/messages.js";
-import { chunksOf } from "../../../snapshot/view-chunks.js";
-import { FileView, type ViewParameters } from "../format/file-view.js";
-import { type Structure, verifyTables } from "../format/verify.js";
+import { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { serveScans } from "../../../shared/scan/serve-scans.ts";
+import { serveVerification } from "../../../shared/scan/serve-verification.ts";
+import { warnThrough } from "../../../shared/thread/messages.ts";
+import { chunksOf } from "../../../snapshot/view-chunks.ts";
+import { FileView, type ViewParameters } from "../format/file-view.ts";
+import { type Structure, verifyTables } from "../format/verify.ts";
 
 /** What the thread is started with. */
 export interface ScanThreadData {

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import type { Op, View } from "../../../port/port.js";
-import { VIEWS_MAX } from "../../../shared/limits.js";
-import { engine } from "../engine.js";
+import type { Op, View } from "../../../port/port.ts";
+import { VIEWS_MAX } from "../../../shared/limits.ts";
+import { engine } from "../engine.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-views-"));
 afterAll(() => rmSync(parent, { recursive: true }));

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { openConnection } from "../connection.js";
-import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.js";
-import { Checkpoints } from "./checkpoints.js";
+import { openConnection } from "../connection.ts";
+import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.ts";
+import { Checkpoints } from "./checkpoints.ts";
 
 const SQLITE_WAL_PAGES = 1_000;
 

@@ -1,9 +1,9 @@
 import { openSync } from "node:fs";
 import type { Clock, Timer } from "@kvorum/base";
-import { loadTryLock } from "../../../shared/os/load-try-lock.js";
-import type { Connection } from "../connection.js";
-import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.js";
-import { READERS_LOCK } from "./readers-lock.js";
+import { loadTryLock } from "../../../shared/os/load-try-lock.ts";
+import type { Connection } from "../connection.ts";
+import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.ts";
+import { READERS_LOCK } from "./readers-lock.ts";
 
 /**
  * Checkpoints SQLite's WAL into the file: at once if it is long, otherwise in a lull between

@@ -2,27 +2,27 @@ import { statSync } from "node:fs";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import type { BackendStat } from "../../../port/port.js";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { deletedKeys } from "../../../shared/commit/packed-ops.js";
-import { serveCommits } from "../../../shared/commit/serve-commits.js";
-import { loadZstd } from "../../../shared/compression/load-zstd.js";
-import { openForHints, ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { warnThrough } from "../../../shared/thread/messages.js";
-import { type Connection, openConnection, type Statement } from "../connection.js";
-import { PagedTables } from "../format/paged-tables.js";
-import { prefetchVacuum } from "../format/prefetch-vacuum.js";
+import type { BackendStat } from "../../../port/port.ts";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { deletedKeys } from "../../../shared/commit/packed-ops.ts";
+import { serveCommits } from "../../../shared/commit/serve-commits.ts";
+import { loadZstd } from "../../../shared/compression/load-zstd.ts";
+import { openForHints, ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { warnThrough } from "../../../shared/thread/messages.ts";
+import { type Connection, openConnection, type Statement } from "../connection.ts";
+import { PagedTables } from "../format/paged-tables.ts";
+import { prefetchVacuum } from "../format/prefetch-vacuum.ts";
 import {
   SQLITE_CACHE_KIB,
   SQLITE_SMALL_CACHE,
   SQLITE_VACUUM_STEP_BYTES,
   SQLITE_WAL_BYTES,
-} from "../limits.js";
-import type { Work, WorkDone, WriterData } from "../messages.js";
-import { prepareTables, SPLIT_BUCKET } from "../tables.js";
-import { Checkpoints } from "./checkpoints.js";
-import { repack } from "./repack.js";
-import { openPackedWriter, type PackedWriter } from "./table-writer.js";
+} from "../limits.ts";
+import type { Work, WorkDone, WriterData } from "../messages.ts";
+import { prepareTables, SPLIT_BUCKET } from "../tables.ts";
+import { Checkpoints } from "./checkpoints.ts";
+import { repack } from "./repack.ts";
+import { openPackedWriter, type PackedWriter } from "./table-writer.ts";
 
 /** The commit thread, which has the only connection that writes. */
 const port = parentPort;

@@ -1,10 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { serveCommits } from "../../../shared/commit/serve-commits.js";
-import { type Connection, openConnection } from "../connection.js";
-import type { WriterData } from "../messages.js";
-import { prepareTables } from "../tables.js";
-import { openPackedWriter, type PackedWriter } from "./table-writer.js";
+import { serveCommits } from "../../../shared/commit/serve-commits.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import type { WriterData } from "../messages.ts";
+import { prepareTables } from "../tables.ts";
+import { openPackedWriter, type PackedWriter } from "./table-writer.ts";
 
 /** The commit thread of an `UnsyncedStore`, which syncs the pages itself. */
 const port = parentPort;

@@ -1,7 +1,7 @@
-import type { Connection } from "../connection.js";
-import { SQLITE_REPACK } from "../limits.js";
-import { RECORDS, SPLIT_BUCKET } from "../tables.js";
-import { openTableWriter } from "./table-writer.js";
+import type { Connection } from "../connection.ts";
+import { SQLITE_REPACK } from "../limits.ts";
+import { RECORDS, SPLIT_BUCKET } from "../tables.ts";
+import { openTableWriter } from "./table-writer.ts";
 
 /**
  * Rewrites the next records after a key, so that they fill their pages. SQLite merges a page only

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
-import type { FastBackend } from "../../../port/fast-paths.js";
-import { ColdReads } from "../../../shared/prefetch/cold-reads.js";
-import { engine } from "../engine.js";
+import type { FastBackend } from "../../../port/fast-paths.ts";
+import { ColdReads } from "../../../shared/prefetch/cold-reads.ts";
+import { engine } from "../engine.ts";
 
 test.each([
   [1e9, false],

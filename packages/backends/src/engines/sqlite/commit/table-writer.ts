@@ -1,10 +1,10 @@
-import { BUCKETS, type Bucket } from "../../../port/port.js";
-import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.js";
-import { unpackOps } from "../../../shared/commit/packed-ops.js";
-import type { ValueEncoding } from "../../../shared/compression/value-encoding.js";
-import type { Connection, Statement } from "../connection.js";
-import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "../limits.js";
-import { LARGE_VALUES, RECORDS, SPLIT_BUCKET } from "../tables.js";
+import { BUCKETS, type Bucket } from "../../../port/port.ts";
+import { BUCKET_IDS } from "../../../shared/checksum/bucket-id.ts";
+import { unpackOps } from "../../../shared/commit/packed-ops.ts";
+import type { ValueEncoding } from "../../../shared/compression/value-encoding.ts";
+import type { Connection, Statement } from "../connection.ts";
+import { SQLITE_VALUE_WITH_KEY_BYTES_MAX } from "../limits.ts";
+import { LARGE_VALUES, RECORDS, SPLIT_BUCKET } from "../tables.ts";
 
 /** Changes the records of one bucket; the caller holds a transaction. */
 export interface TableWriter {

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test, vi } from "vitest";
-import type { Op, View } from "../../../port/port.js";
-import { openConnection } from "../connection.js";
-import { engine } from "../engine.js";
-import { SQLITE_VIEW_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "../limits.js";
-import { keepWal } from "./checkpoints.js";
+import type { Op, View } from "../../../port/port.ts";
+import { openConnection } from "../connection.ts";
+import { engine } from "../engine.ts";
+import { SQLITE_VIEW_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "../limits.ts";
+import { keepWal } from "./checkpoints.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));

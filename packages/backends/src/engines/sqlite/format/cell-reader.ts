@@ -1,13 +1,13 @@
-import { OverflowPages } from "./overflow-pages.js";
-import type { PageFile } from "./page-file.js";
+import { OverflowPages } from "./overflow-pages.ts";
+import type { PageFile } from "./page-file.ts";
 import {
   BLOB_KIND,
   INTEGER_BYTES,
   type LocalSizes,
   OVERFLOW_HEADER_BYTES,
   readUint32,
-} from "./page-format.js";
-import { readVarint, varintBytes } from "./varint.js";
+} from "./page-format.ts";
+import { readVarint, varintBytes } from "./varint.ts";
 
 /**
  * Locates a record's key and value in its cell, or assembles them in a separate buffer if the

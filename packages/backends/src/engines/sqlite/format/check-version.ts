@@ -1,5 +1,5 @@
 import { closeSync, openSync, readSync } from "node:fs";
-import { otherFormat } from "../../../shared/errors/other-format.js";
+import { otherFormat } from "../../../shared/errors/other-format.ts";
 
 const MAGIC = "SQLite format 3\0";
 

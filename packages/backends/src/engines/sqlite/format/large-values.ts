@@ -1,7 +1,7 @@
-import { SQLITE_VALUE_LEAVES_AHEAD } from "../limits.js";
-import type { KeyPlace } from "./compare-keys.js";
-import { OverflowPages } from "./overflow-pages.js";
-import type { PageFile } from "./page-file.js";
+import { SQLITE_VALUE_LEAVES_AHEAD } from "../limits.ts";
+import type { KeyPlace } from "./compare-keys.ts";
+import { OverflowPages } from "./overflow-pages.ts";
+import type { PageFile } from "./page-file.ts";
 import {
   BLOB_KIND,
   BRANCH_HEADER_BYTES,
@@ -16,9 +16,9 @@ import {
   readUint32,
   VALUES_BRANCH,
   VALUES_LEAF,
-} from "./page-format.js";
-import { fetchValues } from "./prefetch-values.js";
-import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
+} from "./page-format.ts";
+import { fetchValues } from "./prefetch-values.ts";
+import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.ts";
 
 /**
  * Finds large values by id. Ids mostly ascend with the keys of a scan, so the last page read at

@@ -1,5 +1,5 @@
-import type { PageFile } from "./page-file.js";
-import { OVERFLOW_HEADER_BYTES, readUint32 } from "./page-format.js";
+import type { PageFile } from "./page-file.ts";
+import { OVERFLOW_HEADER_BYTES, readUint32 } from "./page-format.ts";
 
 /**
  * Reads overflow pages. Those of neighbouring records often follow each other in the file, with

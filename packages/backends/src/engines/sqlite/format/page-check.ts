@@ -1,4 +1,4 @@
-import type { PageFile } from "./page-file.js";
+import type { PageFile } from "./page-file.ts";
 import {
   BRANCH,
   BRANCH_HEADER_BYTES,
@@ -12,8 +12,8 @@ import {
   type LocalSizes,
   OVERFLOW_HEADER_BYTES,
   readUint16,
-} from "./page-format.js";
-import { readVarint, varintBytes } from "./varint.js";
+} from "./page-format.ts";
+import { readVarint, varintBytes } from "./varint.ts";
 
 /**
  * Checks that a page is fully accounted for: from the start of its cells on, each byte belongs to a

@@ -2,8 +2,8 @@ import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { PageFile } from "./page-file.js";
-import type { WalFrames } from "./wal-frames.js";
+import { PageFile } from "./page-file.ts";
+import type { WalFrames } from "./wal-frames.ts";
 
 const PAGE_BYTES = 4_096;
 /** At 1 GiB. */

@@ -1,9 +1,9 @@
 import { readSync } from "node:fs";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import type { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { SQLITE_NEAR_PAGES } from "../limits.js";
-import { LAST_ROOT_AT, lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.js";
-import type { WalFrames } from "./wal-frames.js";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import type { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { SQLITE_NEAR_PAGES } from "../limits.ts";
+import { LAST_ROOT_AT, lockPageOf, RESERVED_AT, USABLE_BYTES_MIN } from "./page-format.ts";
+import type { WalFrames } from "./wal-frames.ts";
 
 export interface PageFileOptions {
   /** The path to name in errors. */

@@ -3,9 +3,9 @@ import {
   type Purpose,
   pagesFrom,
   type ReadAhead,
-} from "../../../shared/prefetch/read-ahead.js";
-import type { Connection } from "../connection.js";
-import { LARGE_VALUES, RECORDS } from "../tables.js";
+} from "../../../shared/prefetch/read-ahead.ts";
+import type { Connection } from "../connection.ts";
+import { LARGE_VALUES, RECORDS } from "../tables.ts";
 import {
   BLOB_KIND,
   BRANCH,
@@ -20,8 +20,8 @@ import {
   readUint32,
   VALUES_BRANCH,
   VALUES_LEAF,
-} from "./page-format.js";
-import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
+} from "./page-format.ts";
+import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.ts";
 
 /**
  * The two tables of the revisions bucket, for `ReadAhead`. Only the file is read: the few newer

@@ -1,6 +1,6 @@
 import { readSync } from "node:fs";
-import type { HintedFile, ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { FIRST_MAP, MAP_ENTRY_BYTES, mapPeriodOf, readUint32 } from "./page-format.js";
+import type { HintedFile, ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { FIRST_MAP, MAP_ENTRY_BYTES, mapPeriodOf, readUint32 } from "./page-format.ts";
 
 /**
  * Has the OS prefetch what a step of `incremental_vacuum` reads. A step moves the file's last pages

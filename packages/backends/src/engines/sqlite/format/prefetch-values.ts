@@ -1,6 +1,6 @@
-import { pagesFrom } from "../../../shared/prefetch/read-ahead.js";
-import { SQLITE_CHAIN_PAGES_AHEAD } from "../limits.js";
-import type { PageFile } from "./page-file.js";
+import { pagesFrom } from "../../../shared/prefetch/read-ahead.ts";
+import { SQLITE_CHAIN_PAGES_AHEAD } from "../limits.ts";
+import type { PageFile } from "./page-file.ts";
 import {
   CELL_COUNT_AT,
   LEAF_HEADER_BYTES,
@@ -8,8 +8,8 @@ import {
   readUint16,
   readUint32,
   VALUES_LEAF,
-} from "./page-format.js";
-import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.js";
+} from "./page-format.ts";
+import { ID_DIGITS_MAX, readVarint, varintBytes } from "./varint.ts";
 
 /** The overflow pages of one value that remain to be prefetched. */
 interface Chain {

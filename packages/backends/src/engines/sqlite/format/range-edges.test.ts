@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { TestStore } from "../test-store.js";
-import { BRANCH_HEADER_BYTES, CELL_COUNT_AT, LAST_CHILD_AT } from "./page-format.js";
+import { TestStore } from "../test-store.ts";
+import { BRANCH_HEADER_BYTES, CELL_COUNT_AT, LAST_CHILD_AT } from "./page-format.ts";
 
 /** Damage that leaves a scan with whole pages in key order, and yet with too few records. */
 

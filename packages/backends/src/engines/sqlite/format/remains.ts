@@ -1,19 +1,19 @@
 // Reads a damaged store without SQLite, whose queries follow any pointer, and which can't open a
 // truncated file that has a WAL.
 import { closeSync, existsSync, fstatSync, openSync, readSync } from "node:fs";
-import type { Remains, Remnant } from "../../../port/fast-paths.js";
-import type { Bucket } from "../../../port/port.js";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import { missingFile } from "../../../shared/errors/missing-file.js";
-import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.js";
-import { type PageEntry, readTree } from "../../../shared/remains/read-tree.js";
-import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.js";
-import { LARGE_VALUES, tableOf } from "../tables.js";
-import { CellReader } from "./cell-reader.js";
-import { checkVersion } from "./check-version.js";
-import { LargeValues } from "./large-values.js";
-import { PageCheck } from "./page-check.js";
-import { PageFile } from "./page-file.js";
+import type { Remains, Remnant } from "../../../port/fast-paths.ts";
+import type { Bucket } from "../../../port/port.ts";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import { missingFile } from "../../../shared/errors/missing-file.ts";
+import { decideByDigest, type Trusts } from "../../../shared/remains/decide-by-digest.ts";
+import { type PageEntry, readTree } from "../../../shared/remains/read-tree.ts";
+import { GAP, remnantOf, unlessDamaged } from "../../../shared/remains/remnant.ts";
+import { LARGE_VALUES, tableOf } from "../tables.ts";
+import { CellReader } from "./cell-reader.ts";
+import { checkVersion } from "./check-version.ts";
+import { LargeValues } from "./large-values.ts";
+import { PageCheck } from "./page-check.ts";
+import { PageFile } from "./page-file.ts";
 import {
   BLOB_KIND,
   BRANCH,
@@ -26,9 +26,9 @@ import {
   LEAF_HEADER_BYTES,
   LocalSizes,
   VALUES_BRANCH,
-} from "./page-format.js";
-import { readVarint, varintBytes } from "./varint.js";
-import { WalFrames } from "./wal-frames.js";
+} from "./page-format.ts";
+import { readVarint, varintBytes } from "./varint.ts";
+import { WalFrames } from "./wal-frames.ts";
 
 /** The file's header is at the start of page 1. Source: SQLite, "Database File Format", 1.3. */
 const FILE_HEADER_BYTES = 100;

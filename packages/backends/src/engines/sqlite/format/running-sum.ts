@@ -1,4 +1,4 @@
-import { FRAME_HEADER_BYTES, FRAME_SALTS_AT } from "./wal-format.js";
+import { FRAME_HEADER_BYTES, FRAME_SALTS_AT } from "./wal-format.ts";
 
 /** SQLite's checksum: two sums over pairs of 32-bit words, carried on from frame to frame. */
 export class RunningSum {

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import { BackendError } from "../../../port/port.js";
-import { loadSqlite } from "../library.js";
-import { type Records, recordsOf, TestStore } from "../test-store.js";
+import { BackendError } from "../../../port/port.ts";
+import { loadSqlite } from "../library.ts";
+import { type Records, recordsOf, TestStore } from "../test-store.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);

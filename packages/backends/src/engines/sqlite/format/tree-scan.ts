@@ -1,7 +1,7 @@
-import { CellReader } from "./cell-reader.js";
-import { compareKeys, type KeyPlace } from "./compare-keys.js";
-import { PageCheck } from "./page-check.js";
-import type { PageFile } from "./page-file.js";
+import { CellReader } from "./cell-reader.ts";
+import { compareKeys, type KeyPlace } from "./compare-keys.ts";
+import { PageCheck } from "./page-check.ts";
+import type { PageFile } from "./page-file.ts";
 import {
   BRANCH,
   BRANCH_HEADER_BYTES,
@@ -12,7 +12,7 @@ import {
   LocalSizes,
   readUint16,
   readUint32,
-} from "./page-format.js";
+} from "./page-format.ts";
 
 export interface KeyRange {
   /** `start` is inclusive and `end` exclusive; undefined means no bound. */

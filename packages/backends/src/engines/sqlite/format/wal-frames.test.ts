@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { FrameIndex } from "./frame-index.js";
+import { FrameIndex } from "./frame-index.ts";
 import {
   FRAME_HEADER_BYTES,
   FRAME_SALTS_AT,
   WAL_HEADER_BYTES,
   WAL_SALTS_AT,
-} from "./wal-format.js";
-import { WalFrames } from "./wal-frames.js";
+} from "./wal-format.ts";
+import { WalFrames } from "./wal-frames.ts";
 
 /** Pages of one byte, which is the number of their frame. */
 function journalOf(salt: number, pages: readonly number[]): Buffer {

@@ -1,8 +1,8 @@
 import { closeSync, openSync, readSync } from "node:fs";
 import { REPAIR_MEMBER } from "@kvorum/base";
-import { BackendError } from "../../../port/port.js";
-import { FrameIndex } from "./frame-index.js";
-import { RunningSum } from "./running-sum.js";
+import { BackendError } from "../../../port/port.ts";
+import { FrameIndex } from "./frame-index.ts";
+import { RunningSum } from "./running-sum.ts";
 import {
   FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
@@ -12,7 +12,7 @@ import {
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
   WAL_SUM_AT,
-} from "./wal-format.js";
+} from "./wal-format.ts";
 
 /** A view's pages in SQLite's WAL: for each page, the newest frame that the view sees. */
 export class WalFrames {

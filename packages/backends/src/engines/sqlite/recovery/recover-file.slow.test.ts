@@ -6,11 +6,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
-import type { Backend } from "../../../port/port.js";
-import { openConnection } from "../connection.js";
-import { engine } from "../engine.js";
-import { TestStore } from "../test-store.js";
-import { recoverFile } from "./recover-file.js";
+import type { Backend } from "../../../port/port.ts";
+import { openConnection } from "../connection.ts";
+import { engine } from "../engine.ts";
+import { TestStore } from "../test-store.ts";
+import { recoverFile } from "./recover-file.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-settle-"));
 afterAll(() => rmSync(parent, { recursive: true, force: true }));

@@ -1,11 +1,11 @@
 import { dirname } from "node:path";
 import { type FileHandle, open, stat } from "@kvorum/base/node";
-import { BackendError } from "../../../port/port.js";
-import { missingFile } from "../../../shared/errors/missing-file.js";
-import { syncDirectory } from "../../../shared/os/directory.js";
-import { loadTryLock } from "../../../shared/os/load-try-lock.js";
-import { READERS_LOCK } from "../commit/readers-lock.js";
-import { verifyWal } from "./verify-wal.js";
+import { BackendError } from "../../../port/port.ts";
+import { missingFile } from "../../../shared/errors/missing-file.ts";
+import { syncDirectory } from "../../../shared/os/directory.ts";
+import { loadTryLock } from "../../../shared/os/load-try-lock.ts";
+import { READERS_LOCK } from "../commit/readers-lock.ts";
+import { verifyWal } from "./verify-wal.ts";
 
 /**
  * Makes sure, before SQLite opens a store that was not closed, that the disk has what SQLite will

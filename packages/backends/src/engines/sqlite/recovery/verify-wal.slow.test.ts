@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import { engine } from "../engine.js";
-import { SYNC_STEP_BYTES, verifyWal } from "./verify-wal.js";
+import { engine } from "../engine.ts";
+import { SYNC_STEP_BYTES, verifyWal } from "./verify-wal.ts";
 
 const parent = mkdtempSync(join(tmpdir(), "kvorum-wal-"));
 const wal = join(parent, "journal");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { WalPages } from "./verify-wal.js";
+import { WalPages } from "./verify-wal.ts";
 
 /** @param frames each a page, and the pages of the store where it ends a commit */
 function lastPageOfFile(pageBytes: number, frames: (readonly [number, number])[]) {

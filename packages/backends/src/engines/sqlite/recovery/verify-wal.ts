@@ -1,8 +1,8 @@
 import { REPAIR_MEMBER } from "@kvorum/base";
 import { type FileHandle, open, rename, rm } from "@kvorum/base/node";
-import { BackendError } from "../../../port/port.js";
-import { lockPageOf } from "../format/page-format.js";
-import { RunningSum } from "../format/running-sum.js";
+import { BackendError } from "../../../port/port.ts";
+import { lockPageOf } from "../format/page-format.ts";
+import { RunningSum } from "../format/running-sum.ts";
 import {
   FRAME_COMMIT_AT,
   FRAME_HEADER_BYTES,
@@ -12,7 +12,7 @@ import {
   WAL_SALTS_AT,
   WAL_SALTS_BYTES,
   WAL_SUM_AT,
-} from "../format/wal-format.js";
+} from "../format/wal-format.ts";
 
 const MAGIC = 0x377f0682;
 

@@ -1,12 +1,12 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert } from "@kvorum/base";
-import { ReadAhead } from "../../../shared/prefetch/read-ahead.js";
-import { serveScans } from "../../../shared/scan/serve-scans.js";
-import { warnThrough } from "../../../shared/thread/messages.js";
-import { chunksOf } from "../../../snapshot/view-chunks.js";
-import { type Connection, openConnection } from "../connection.js";
-import { FileView } from "../format/file-view.js";
-import type { ViewParameters } from "../messages.js";
+import { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
+import { serveScans } from "../../../shared/scan/serve-scans.ts";
+import { warnThrough } from "../../../shared/thread/messages.ts";
+import { chunksOf } from "../../../snapshot/view-chunks.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import { FileView } from "../format/file-view.ts";
+import type { ViewParameters } from "../messages.ts";
 
 /** The scan thread. Each view has its own connection here. */
 assert(parentPort !== null, "this script runs in a worker thread");

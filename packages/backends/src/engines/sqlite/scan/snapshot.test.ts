@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
-import type { FileView } from "../format/file-view.js";
-import { type Records, recordsOf, TestStore } from "../test-store.js";
+import type { FileView } from "../format/file-view.ts";
+import { type Records, recordsOf, TestStore } from "../test-store.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);

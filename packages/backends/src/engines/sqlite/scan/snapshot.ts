@@ -1,7 +1,7 @@
-import { BackendError } from "../../../port/port.js";
-import { corruptPage } from "../../../shared/errors/corrupt-page.js";
-import type { Connection } from "../connection.js";
-import type { WalFrames } from "../format/wal-frames.js";
+import { BackendError } from "../../../port/port.ts";
+import { corruptPage } from "../../../shared/errors/corrupt-page.ts";
+import type { Connection } from "../connection.ts";
+import type { WalFrames } from "../format/wal-frames.ts";
 
 /** The part of a connection that is needed to query the state of SQLite's WAL. */
 export interface Asker {

@@ -1,12 +1,12 @@
 import { goDuration, pause } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { badArguments, CtlError } from "../../../cli/ctl-error.js";
-import { flag } from "../../../cli/flags.js";
-import { type CtlContext, ctlVerb } from "../../context.js";
-import { escaped, Report } from "../../diagnostics/report.js";
-import { compareHashes } from "./compare-hashes.js";
-import { Surveyor } from "./survey.js";
-import { judge, printVerdict, problemsOf, type Verdict, votersOf } from "./verdict.js";
+import { badArguments, CtlError } from "../../../cli/ctl-error.ts";
+import { flag } from "../../../cli/flags.ts";
+import { type CtlContext, ctlVerb } from "../../context.ts";
+import { escaped, Report } from "../../diagnostics/report.ts";
+import { compareHashes } from "./compare-hashes.ts";
+import { Surveyor } from "./survey.ts";
+import { judge, printVerdict, problemsOf, type Verdict, votersOf } from "./verdict.ts";
 
 /** Between two checks of --wait. */
 const PAUSE_MS = 500;

@@ -1,7 +1,7 @@
 import { apiErrorText } from "@kvorum/api";
 import { type Client, ClientError } from "@kvorum/client";
 import { expect, test } from "vitest";
-import { compareHashes } from "./compare-hashes.js";
+import { compareHashes } from "./compare-hashes.ts";
 
 /** A member at one attempt. */
 interface Store {

@@ -1,7 +1,7 @@
 import { pause } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { ClientError } from "@kvorum/client";
-import { type MemberLink, reasonOf, rethrowRefusedUser, verified } from "./member-link.js";
+import { type MemberLink, reasonOf, rethrowRefusedUser, verified } from "./member-link.ts";
 
 export type Comparison =
   | {

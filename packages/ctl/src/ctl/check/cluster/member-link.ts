@@ -1,7 +1,7 @@
 import { apiErrorText } from "@kvorum/api";
 import { hexId } from "@kvorum/base";
 import { type Client, ClientError, type ResponseHeader } from "@kvorum/client";
-import { CtlError, errorText } from "../../../cli/ctl-error.js";
+import { CtlError, errorText } from "../../../cli/ctl-error.ts";
 
 export type Identity = Pick<ResponseHeader, "clusterId" | "memberId">;
 

@@ -7,16 +7,16 @@ import {
   type MemberListResponse,
   type StatusResponse,
 } from "@kvorum/client";
-import { failure } from "../../../cli/ctl-error.js";
-import { clientUrlsOf } from "../../cluster-endpoints.js";
-import { hasCode } from "../../diagnostics/ask-members.js";
+import { failure } from "../../../cli/ctl-error.ts";
+import { clientUrlsOf } from "../../cluster-endpoints.ts";
+import { hasCode } from "../../diagnostics/ask-members.ts";
 import {
   isLearnersRefusal,
   type MemberLink,
   reasonOf,
   rethrowRefusedUser,
   verified,
-} from "./member-link.js";
+} from "./member-link.ts";
 
 /** What the check has seen of one member. */
 export interface Finding {

@@ -1,9 +1,9 @@
 // What `check cluster` concludes from a survey and a comparison, and how it prints that.
 import { hexId } from "@kvorum/base";
-import { type GoJson, goJson } from "../../../output/go-json.js";
-import { escaped, type Report } from "../../diagnostics/report.js";
-import type { Comparison } from "./compare-hashes.js";
-import type { Finding, Survey } from "./survey.js";
+import { type GoJson, goJson } from "../../../output/go-json.ts";
+import { escaped, type Report } from "../../diagnostics/report.ts";
+import type { Comparison } from "./compare-hashes.ts";
+import type { Finding, Survey } from "./survey.ts";
 
 export interface Verdict {
   readonly survey: Survey;

@@ -6,8 +6,8 @@ import type { CallObserver, Method } from "@kvorum/grpc";
 import {
   isWebSocketUpgrade,
   routeWebSocketUpgrades,
-} from "../../../shared/http/websocket-upgrades.js";
-import { JsonGateway, type JsonGatewayOptions } from "../json-gateway.js";
+} from "../../../shared/http/websocket-upgrades.ts";
+import { JsonGateway, type JsonGatewayOptions } from "../json-gateway.ts";
 
 export type Handle = Extract<Method, { kind: "unary" }>["handle"];
 export type Open = Extract<Method, { kind: "stream" }>["open"];

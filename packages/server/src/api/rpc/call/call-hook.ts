@@ -1,7 +1,7 @@
 // The one hook on the request path. diagnostics/ implements it.
 import type { ApiError, etcdserverpb, RawResponse } from "@kvorum/api";
 import type { StatusCode, UnaryCall } from "@kvorum/grpc";
-import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
+import type { AppliedResponse } from "../../../state-machine/apply/applied-response.ts";
 
 /** Creates a record for each call, which the guard stores in the call's `state`. */
 export interface CallHook {

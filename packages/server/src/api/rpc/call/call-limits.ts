@@ -1,6 +1,6 @@
 import { ApiError, apiError, hasMoreItems, REQUEST_LISTS } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
-import type { ClientMemory } from "../../../shared/admission/client-memory.js";
+import type { ClientMemory } from "../../../shared/admission/client-memory.ts";
 
 /** What a call takes of the heap beyond what the transport counts for every request. */
 interface Cost {

@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { apiError } from "@kvorum/api";
 import type { Method, StatusCode } from "@kvorum/grpc";
-import type { Metrics } from "../../../shared/observe/metrics.js";
+import type { Metrics } from "../../../shared/observe/metrics.ts";
 
 /** Counts one method's calls. */
 export interface MethodObserver {

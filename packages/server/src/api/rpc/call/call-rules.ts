@@ -1,13 +1,13 @@
 import { type ApiErrorName, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Method, StreamCall } from "@kvorum/grpc";
-import type { ReadIndexQueue } from "../../../replication/consensus/read-index.js";
-import { parseListenUrls } from "../../../shared/config/listen-url.js";
-import { refuse } from "../../../state-machine/auth/auth-applier.js";
-import type { AuthInfo } from "../../../state-machine/auth/auth-info.js";
-import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
-import { failWith } from "./guard.js";
-import type { Identities } from "./identities.js";
-import { onRequest } from "./on-request.js";
+import type { ReadIndexQueue } from "../../../replication/consensus/read-index.ts";
+import { parseListenUrls } from "../../../shared/config/listen-url.ts";
+import { refuse } from "../../../state-machine/auth/auth-applier.ts";
+import type { AuthInfo } from "../../../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
+import { failWith } from "./guard.ts";
+import type { Identities } from "./identities.ts";
+import { onRequest } from "./on-request.ts";
 
 /**
  * Who may make a call whose rights don't depend on keys: any user, or an admin, who has the role

@@ -2,11 +2,11 @@
 import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { CallObserver, Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
-import { failRead, failUndecodable } from "../response/responder.js";
-import { type CallHook, recordOf } from "./call-hook.js";
-import type { CallLimits, MethodLimits } from "./call-limits.js";
-import type { CallMetrics, MethodObserver } from "./call-metrics.js";
-import type { OpenStreams } from "./open-streams.js";
+import { failRead, failUndecodable } from "../response/responder.ts";
+import { type CallHook, recordOf } from "./call-hook.ts";
+import type { CallLimits, MethodLimits } from "./call-limits.ts";
+import type { CallMetrics, MethodObserver } from "./call-metrics.ts";
+import type { OpenStreams } from "./open-streams.ts";
 
 /** Facts about this member that decide whether a call may be served. */
 export interface Standing {

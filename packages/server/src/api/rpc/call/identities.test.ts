@@ -1,10 +1,10 @@
 import { TLSSocket } from "node:tls";
 import type { UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
-import { CallMetadata } from "../../gateway/call-metadata.js";
-import { Identities } from "./identities.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
+import { CallMetadata } from "../../gateway/call-metadata.ts";
+import { Identities } from "./identities.ts";
 
 test.each([
   { what: "by gRPC", given: {}, who: { username: "root", revision: 3 } },

@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import { apiError } from "@kvorum/api";
 import type { Metadata, Peer, StreamCall, UnaryCall } from "@kvorum/grpc";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { commonNameOf } from "../../../shared/tls/common-name.js";
-import { refuse } from "../../../state-machine/auth/auth-applier.js";
-import type { AuthInfo } from "../../../state-machine/auth/auth-info.js";
-import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
-import { failWith } from "./guard.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { commonNameOf } from "../../../shared/tls/common-name.ts";
+import { refuse } from "../../../state-machine/auth/auth-applier.ts";
+import type { AuthInfo } from "../../../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
+import { failWith } from "./guard.ts";
 
 type Call = UnaryCall | StreamCall;
 type Found = AuthInfo | undefined;

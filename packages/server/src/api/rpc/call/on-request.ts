@@ -1,5 +1,5 @@
 import { NO_REQUEST_MESSAGE, Status, type StreamCall } from "@kvorum/grpc";
-import { failWith } from "./guard.js";
+import { failWith } from "./guard.ts";
 
 /**
  * For a server-streaming method: passes its one request to `handle`, and fails the call if `handle`

@@ -1,7 +1,7 @@
 import { type ApiErrorName, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
-import { fail } from "../response/responder.js";
+import { fail } from "../response/responder.ts";
 
 /** Election time-outs without a leader after which streams that need one end. Source: etcd. */
 const LEADERLESS_TICKS_MAX = 3;

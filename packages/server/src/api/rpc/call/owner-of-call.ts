@@ -1,7 +1,7 @@
 import type { UnaryCall } from "@kvorum/grpc";
-import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
-import { fail } from "../response/responder.js";
-import { recordOf } from "./call-hook.js";
+import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.ts";
+import { fail } from "../response/responder.ts";
+import { recordOf } from "./call-hook.ts";
 
 /** Responds to a call once its proposal is applied. */
 export type OnApplied = Pick<ProposalOwner, "applied">;

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import type { v3electionpb } from "@kvorum/api";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../../embed.js";
-import { RecipeClient } from "../testing/recipe-client.js";
+import { type EmbeddedServer, startEmbedded } from "../../../embed.ts";
+import { RecipeClient } from "../testing/recipe-client.ts";
 
 let directory: string;
 let server: EmbeddedServer;

@@ -1,10 +1,10 @@
 import { apiError, type etcdserverpb, v3electionpb } from "@kvorum/api";
 import type { LeaseId } from "@kvorum/base";
 import type { Method, StreamCall } from "@kvorum/grpc";
-import { KeyClaims } from "./key-claims.js";
-import { deletion, foundBy, KeyQueue, leaseOf, putOf, rangeOf, wasCreatedAt } from "./key-queue.js";
-import { type LongLivedCaller, longLivedUnary } from "./long-lived-call.js";
-import { type ObserveOptions, openObserve } from "./observe-election.js";
+import { KeyClaims } from "./key-claims.ts";
+import { deletion, foundBy, KeyQueue, leaseOf, putOf, rangeOf, wasCreatedAt } from "./key-queue.ts";
+import { type LongLivedCaller, longLivedUnary } from "./long-lived-call.ts";
+import { type ObserveOptions, openObserve } from "./observe-election.ts";
 
 /** A key in an election's queue, and the lease that it is attached to. */
 interface Candidate {

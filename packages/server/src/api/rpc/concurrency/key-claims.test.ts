@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { Store } from "@kvorum/mvcc";
 import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../../embed.js";
-import { RecipeClient } from "../testing/recipe-client.js";
-import { KeyQueue } from "./key-queue.js";
-import { LocalClient } from "./local-client.js";
+import { type EmbeddedServer, startEmbedded } from "../../../embed.ts";
+import { RecipeClient } from "../testing/recipe-client.ts";
+import { KeyQueue } from "./key-queue.ts";
+import { LocalClient } from "./local-client.ts";
 
 let server: EmbeddedServer;
 let client: RecipeClient;

@@ -1,7 +1,7 @@
 import { ApiError, apiError, type etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1, type MainRevision } from "@kvorum/base";
-import { deletion, type KeyQueue, wasCreatedAt } from "./key-queue.js";
-import type { Caller, LocalClient } from "./local-client.js";
+import { deletion, type KeyQueue, wasCreatedAt } from "./key-queue.ts";
+import type { Caller, LocalClient } from "./local-client.ts";
 
 /** A call's use of a key in a queue. */
 export interface Claim {

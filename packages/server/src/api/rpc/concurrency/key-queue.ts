@@ -1,10 +1,10 @@
 import { apiError, etcdserverpb, type mvccpb } from "@kvorum/api";
 import { type LeaseId, lastingCopy, type MainRevision } from "@kvorum/base";
 import type { WatchHub } from "@kvorum/mvcc";
-import type { OpenStreams } from "../call/open-streams.js";
-import type { LocalClient } from "./local-client.js";
-import type { LongLivedCaller } from "./long-lived-call.js";
-import { watchKeys } from "./watch-keys.js";
+import type { OpenStreams } from "../call/open-streams.ts";
+import type { LocalClient } from "./local-client.ts";
+import type { LongLivedCaller } from "./long-lived-call.ts";
+import { watchKeys } from "./watch-keys.ts";
 
 /** What the services of locks and elections need. */
 export interface QueueServiceOptions {

@@ -16,9 +16,9 @@ import {
   type StatusCode,
   type UnaryCall,
 } from "@kvorum/grpc";
-import { copyParts, lengthOfParts } from "../../gateway/message-parts.js";
-import { type CallHook, recordOf } from "../call/call-hook.js";
-import { failWith } from "../call/guard.js";
+import { copyParts, lengthOfParts } from "../../gateway/message-parts.ts";
+import { type CallHook, recordOf } from "../call/call-hook.ts";
+import { failWith } from "../call/guard.ts";
 
 /** The client on whose behalf the member makes a local request. */
 export interface Caller {

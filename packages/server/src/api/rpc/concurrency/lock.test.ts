@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { v3lockpb } from "@kvorum/api";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { type EmbeddedServer, startEmbedded } from "../../../embed.js";
-import { RecipeClient } from "../testing/recipe-client.js";
+import { type EmbeddedServer, startEmbedded } from "../../../embed.ts";
+import { RecipeClient } from "../testing/recipe-client.ts";
 
 const CLIENTS = 10;
 const ROUNDS = 3;

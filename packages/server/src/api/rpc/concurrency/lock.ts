@@ -1,6 +1,6 @@
 import { v3lockpb } from "@kvorum/api";
 import type { Method } from "@kvorum/grpc";
-import { KeyClaims } from "./key-claims.js";
+import { KeyClaims } from "./key-claims.ts";
 import {
   foundBy,
   KeyQueue,
@@ -9,8 +9,8 @@ import {
   type QueueServiceOptions,
   rangeOf,
   wasCreatedAt,
-} from "./key-queue.js";
-import { type LongLivedCaller, longLivedUnary } from "./long-lived-call.js";
+} from "./key-queue.ts";
+import { type LongLivedCaller, longLivedUnary } from "./long-lived-call.ts";
 
 /**
  * v3lockpb.Lock: a lock is a queue of keys, one per contender. The first key is the holder's, and

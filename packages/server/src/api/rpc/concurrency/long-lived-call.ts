@@ -14,9 +14,9 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "@kvorum/grpc";
-import { failWith } from "../call/guard.js";
-import type { OpenStreams } from "../call/open-streams.js";
-import type { Caller } from "./local-client.js";
+import { failWith } from "../call/guard.ts";
+import type { OpenStreams } from "../call/open-streams.ts";
+import type { Caller } from "./local-client.ts";
 
 /** The caller of a long-lived call. */
 export interface LongLivedCaller extends Caller {

@@ -1,14 +1,14 @@
 import { ApiError, decodeMessage, etcdserverpb, mvccpb, v3electionpb } from "@kvorum/api";
 import { lastingCopy } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
-import { NOBODY } from "../../../state-machine/auth/auth-info.js";
-import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
-import { failWith } from "../call/guard.js";
-import type { Identities } from "../call/identities.js";
-import { onRequest } from "../call/on-request.js";
-import { KeyQueue, type QueueServiceOptions } from "./key-queue.js";
-import { type LongLivedCaller, longLivedCaller } from "./long-lived-call.js";
-import { watchKeys } from "./watch-keys.js";
+import { NOBODY } from "../../../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
+import { failWith } from "../call/guard.ts";
+import type { Identities } from "../call/identities.ts";
+import { onRequest } from "../call/on-request.ts";
+import { KeyQueue, type QueueServiceOptions } from "./key-queue.ts";
+import { type LongLivedCaller, longLivedCaller } from "./long-lived-call.ts";
+import { watchKeys } from "./watch-keys.ts";
 
 const { LeaderRequest, LeaderResponse } = v3electionpb;
 const { NODELETE } = etcdserverpb.WatchCreateRequest_FilterType;

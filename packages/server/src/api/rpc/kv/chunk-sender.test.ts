@@ -2,9 +2,9 @@ import { setImmediate as turn } from "node:timers/promises";
 import { nodeClock } from "@kvorum/base/node";
 import type { StreamCall } from "@kvorum/grpc";
 import { expect, onTestFinished, test } from "vitest";
-import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { Pace } from "../response/pace.js";
-import { ChunkSender } from "./chunk-sender.js";
+import { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { Pace } from "../response/pace.ts";
+import { ChunkSender } from "./chunk-sender.ts";
 
 /** Streams of three messages on full connections. A step takes 5 ms of a clock that only they move. */
 function member() {

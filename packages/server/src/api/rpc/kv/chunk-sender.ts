@@ -1,9 +1,9 @@
 import { type Clock, turn } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import type { RangeChunk } from "@kvorum/mvcc";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import type { Pace } from "../response/pace.js";
-import type { Responder } from "../response/responder.js";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import type { Pace } from "../response/pace.ts";
+import type { Responder } from "../response/responder.ts";
 
 type Chunks = Generator<RangeChunk, void, void>;
 

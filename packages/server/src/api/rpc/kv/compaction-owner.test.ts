@@ -2,8 +2,8 @@ import { apiError } from "@kvorum/api";
 import { BackendError } from "@kvorum/backends";
 import { MvccError, Store } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startEmbedded } from "../../../embed.js";
-import { CompactionOwner } from "./compaction-owner.js";
+import { startEmbedded } from "../../../embed.ts";
+import { CompactionOwner } from "./compaction-owner.ts";
 
 test("a physical compaction that is repeated is refused only when the first is done", async () => {
   const server = await startEmbedded({ backend: "memory" });

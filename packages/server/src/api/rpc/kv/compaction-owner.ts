@@ -2,10 +2,10 @@ import { ApiError, apiError, apiErrorName } from "@kvorum/api";
 import { BackendError } from "@kvorum/backends";
 import { assert } from "@kvorum/base";
 import { Status, type UnaryCall } from "@kvorum/grpc";
-import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
-import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import { fail, type Responder } from "../response/responder.js";
+import type { AppliedResponse } from "../../../state-machine/apply/applied-response.ts";
+import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import { fail, type Responder } from "../response/responder.ts";
 
 export interface CompactionOwnerOptions {
   readonly opened: OpenedStore;

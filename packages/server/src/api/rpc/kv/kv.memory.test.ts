@@ -3,7 +3,7 @@ import { runInNewContext } from "node:vm";
 import { Client } from "@kvorum/client";
 import { Store } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startEmbedded } from "../../../embed.js";
+import { startEmbedded } from "../../../embed.ts";
 
 test("the cache that served the last read is given back", async () => {
   const server = await startEmbedded({ backend: "memory" });

@@ -1,8 +1,8 @@
 import { apiError, etcdserverpb } from "@kvorum/api";
 import type { StreamCall, UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import type { ReadOwner } from "../../../replication/consensus/read-index.js";
-import { KvService, type KvServiceOptions } from "./kv.js";
+import type { ReadOwner } from "../../../replication/consensus/read-index.ts";
+import { KvService, type KvServiceOptions } from "./kv.ts";
 
 const { PutRequest, RangeRequest, TxnRequest } = etcdserverpb;
 const KEY = { key: Buffer.from("a") };

@@ -19,30 +19,30 @@ import {
 } from "@kvorum/api";
 import type { Method, UnaryCall } from "@kvorum/grpc";
 import type { GatheredRead, LatestRecord } from "@kvorum/mvcc";
-import type { Proposer } from "../../../replication/consensus/proposals/proposer.js";
-import type { ReadOwner } from "../../../replication/consensus/read-index.js";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
-import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
-import { refuse } from "../../../state-machine/auth/auth-applier.js";
-import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
-import { plainPutCost, putCost, type Quota, txnCost } from "../../../state-machine/quota.js";
-import { recordOf } from "../call/call-hook.js";
-import type { CallLimits } from "../call/call-limits.js";
-import { unary } from "../call/unary.js";
-import { hasCallerGone, isLocal, isResendUnsafe } from "../concurrency/local-client.js";
-import { isQueueFull, queueRead } from "../response/read-admission.js";
-import { fail, failRead, type Responder } from "../response/responder.js";
-import { CompactionOwner } from "./compaction-owner.js";
-import { openRangeStream, type RangeStreamOptions } from "./range-stream.js";
-import { RANGE, StoreRead, TXN } from "./store-read.js";
+import type { Proposer } from "../../../replication/consensus/proposals/proposer.ts";
+import type { ReadOwner } from "../../../replication/consensus/read-index.ts";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import type { AppliedResponse } from "../../../state-machine/apply/applied-response.ts";
+import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.ts";
+import { refuse } from "../../../state-machine/auth/auth-applier.ts";
+import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
+import { plainPutCost, putCost, type Quota, txnCost } from "../../../state-machine/quota.ts";
+import { recordOf } from "../call/call-hook.ts";
+import type { CallLimits } from "../call/call-limits.ts";
+import { unary } from "../call/unary.ts";
+import { hasCallerGone, isLocal, isResendUnsafe } from "../concurrency/local-client.ts";
+import { isQueueFull, queueRead } from "../response/read-admission.ts";
+import { fail, failRead, type Responder } from "../response/responder.ts";
+import { CompactionOwner } from "./compaction-owner.ts";
+import { openRangeStream, type RangeStreamOptions } from "./range-stream.ts";
+import { RANGE, StoreRead, TXN } from "./store-read.ts";
 import {
   isReadOnlyTxn,
   isSerializableTxn,
   validatePut,
   validateRange,
   validateTxn,
-} from "./txn-validation.js";
+} from "./txn-validation.ts";
 
 export interface KvServiceOptions extends RangeStreamOptions {
   /** The work queue for reads that may take long. */

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { etcdserverpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import { startCrampedMember } from "../testing/cramped-member.js";
+import { startCrampedMember } from "../testing/cramped-member.ts";
 
 const { RangeRequest, TxnRequest } = etcdserverpb;
 const [KEYS, VALUE_BYTES, LISTS] = [300, 20_000, 24];

@@ -1,19 +1,19 @@
 import { decodeRangeRequest } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
-import type { ReadIndexQueue } from "../../../replication/consensus/read-index.js";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { refuse } from "../../../state-machine/auth/auth-applier.js";
-import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
-import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import { failWith } from "../call/guard.js";
-import type { Identities } from "../call/identities.js";
-import { onRequest } from "../call/on-request.js";
-import { Pace } from "../response/pace.js";
-import { fail, type Responder } from "../response/responder.js";
-import { ChunkSender } from "./chunk-sender.js";
-import { validateRange } from "./txn-validation.js";
+import type { ReadIndexQueue } from "../../../replication/consensus/read-index.ts";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { refuse } from "../../../state-machine/auth/auth-applier.ts";
+import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
+import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import { failWith } from "../call/guard.ts";
+import type { Identities } from "../call/identities.ts";
+import { onRequest } from "../call/on-request.ts";
+import { Pace } from "../response/pace.ts";
+import { fail, type Responder } from "../response/responder.ts";
+import { ChunkSender } from "./chunk-sender.ts";
+import { validateRange } from "./txn-validation.ts";
 
 export interface RangeStreamOptions {
   readonly opened: OpenedStore;

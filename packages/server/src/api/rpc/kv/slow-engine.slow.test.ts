@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { etcdserverpb } from "@kvorum/api";
 import { expect, onTestFinished, test } from "vitest";
-import { startCrampedMember } from "../testing/cramped-member.js";
+import { startCrampedMember } from "../testing/cramped-member.ts";
 
 const { RangeRequest, TxnRequest } = etcdserverpb;
 const KEYS = 2_000;

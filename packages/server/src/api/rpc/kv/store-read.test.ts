@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { StoreRead } from "./store-read.js";
+import { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { StoreRead } from "./store-read.ts";
 
 test("only the first reads under way share their turns, so that places stay free", () => {
   const readQueue = new WorkQueue("reads", new SimulatedClock());

@@ -1,16 +1,16 @@
 import type { ApiError, etcdserverpb, RawResponse } from "@kvorum/api";
 import type { UnaryCall } from "@kvorum/grpc";
 import type { RangeReader } from "@kvorum/mvcc";
-import type { ReadOwner } from "../../../replication/consensus/read-index.js";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { refuse } from "../../../state-machine/auth/auth-applier.js";
-import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
-import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import type { Identities } from "../call/identities.js";
-import { isLocal } from "../concurrency/local-client.js";
-import { queueRead, respondWhenWritable } from "../response/read-admission.js";
-import { fail, failRead, type Responder } from "../response/responder.js";
+import type { ReadOwner } from "../../../replication/consensus/read-index.ts";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { refuse } from "../../../state-machine/auth/auth-applier.ts";
+import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
+import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import type { Identities } from "../call/identities.ts";
+import { isLocal } from "../concurrency/local-client.ts";
+import { queueRead, respondWhenWritable } from "../response/read-admission.ts";
+import { fail, failRead, type Responder } from "../response/responder.ts";
 
 export interface StoreReadOptions {
   readonly opened: Pick<OpenedStore, "store" | "auth">;

@@ -8,7 +8,7 @@ import {
   validatePut,
   validateRange,
   validateTxn,
-} from "./txn-validation.js";
+} from "./txn-validation.ts";
 
 type Op = etcdserverpb.RequestOp;
 type Txn = etcdserverpb.TxnRequest;

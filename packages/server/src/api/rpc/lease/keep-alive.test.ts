@@ -1,8 +1,8 @@
 import { apiError, etcdserverpb } from "@kvorum/api";
 import type { StreamCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { serverLimits } from "../../../shared/limits.js";
-import { KeepAlive, type KeepAliveOptions, type Renewed } from "./keep-alive.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { KeepAlive, type KeepAliveOptions, type Renewed } from "./keep-alive.ts";
 
 const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
 const REFUSED = 13n;

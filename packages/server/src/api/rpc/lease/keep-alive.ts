@@ -1,9 +1,9 @@
 import { decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { LeaseId } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
-import { serverLimits } from "../../../shared/limits.js";
-import { failWith } from "../call/guard.js";
-import type { Responder } from "../response/responder.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { failWith } from "../call/guard.ts";
+import type { Responder } from "../response/responder.ts";
 
 const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
 

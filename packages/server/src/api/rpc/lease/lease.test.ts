@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { LeaseService, type LeaseServiceOptions } from "./lease.js";
+import { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { LeaseService, type LeaseServiceOptions } from "./lease.ts";
 
 test("long lists of leases take turns, and none is made for a caller that has gone", async () => {
   const clock = new SimulatedClock();

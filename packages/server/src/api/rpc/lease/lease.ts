@@ -9,27 +9,27 @@ import {
 } from "@kvorum/api";
 import { assert, type Clock, forEachInSlices, type LeaseId } from "@kvorum/base";
 import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
-import type { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.js";
-import type { Proposer } from "../../../replication/consensus/proposals/proposer.js";
-import type { LeaseAuthority } from "../../../replication/lease/lease-authority.js";
-import type { ClientMemory } from "../../../shared/admission/client-memory.js";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { serverLimits } from "../../../shared/limits.js";
-import { refuse } from "../../../state-machine/auth/auth-applier.js";
-import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
-import type { Access } from "../../../state-machine/auth/range-permissions.js";
-import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.js";
-import type { Quota } from "../../../state-machine/quota.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import type { MemoryLimits } from "../api-options.js";
-import { failWith } from "../call/guard.js";
-import type { Identities } from "../call/identities.js";
-import { type OnApplied, ownerOfCall } from "../call/owner-of-call.js";
-import { unary } from "../call/unary.js";
-import { queueRead } from "../response/read-admission.js";
-import { fail, type Responder } from "../response/responder.js";
-import { KeepAlive, type Renewed } from "./keep-alive.js";
-import { ResponseFetchLimiter } from "./response-fetch-limiter.js";
+import type { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.ts";
+import type { Proposer } from "../../../replication/consensus/proposals/proposer.ts";
+import type { LeaseAuthority } from "../../../replication/lease/lease-authority.ts";
+import type { ClientMemory } from "../../../shared/admission/client-memory.ts";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import { refuse } from "../../../state-machine/auth/auth-applier.ts";
+import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
+import type { Access } from "../../../state-machine/auth/range-permissions.ts";
+import type { RequestRefusals } from "../../../state-machine/auth/request-refusals.ts";
+import type { Quota } from "../../../state-machine/quota.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import type { MemoryLimits } from "../api-options.ts";
+import { failWith } from "../call/guard.ts";
+import type { Identities } from "../call/identities.ts";
+import { type OnApplied, ownerOfCall } from "../call/owner-of-call.ts";
+import { unary } from "../call/unary.ts";
+import { queueRead } from "../response/read-admission.ts";
+import { fail, type Responder } from "../response/responder.ts";
+import { KeepAlive, type Renewed } from "./keep-alive.ts";
+import { ResponseFetchLimiter } from "./response-fetch-limiter.ts";
 
 const {
   LeaseGrantRequest,

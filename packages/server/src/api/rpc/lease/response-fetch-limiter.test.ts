@@ -1,8 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { serverLimits } from "../../../shared/limits.js";
-import { LeaseService, type LeaseServiceOptions } from "./lease.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { LeaseService, type LeaseServiceOptions } from "./lease.ts";
 
 const settle = () => new Promise(setImmediate);
 

@@ -1,8 +1,8 @@
 import { type Clock, Semaphore } from "@kvorum/base";
 import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
-import { serverLimits } from "../../../shared/limits.js";
-import { failWith } from "../call/guard.js";
-import { sendBufferOf } from "../response/read-admission.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { failWith } from "../call/guard.ts";
+import { sendBufferOf } from "../response/read-admission.ts";
 
 /** Fetches a response and queues it. A rejection fails the call. */
 type Respond = () => Promise<void>;

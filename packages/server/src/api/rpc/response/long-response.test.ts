@@ -4,8 +4,8 @@ import type { Gap } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import type { MessageSource, UnaryCall } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
-import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { sendLongResponse } from "./long-response.js";
+import { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { sendLongResponse } from "./long-response.ts";
 
 const readQueue = new WorkQueue("reads", nodeClock);
 

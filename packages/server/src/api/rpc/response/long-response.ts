@@ -1,9 +1,9 @@
 import type { Gap, RawKeyValue, ResponseConsumer } from "@kvorum/api";
 import { assert, type Clock, turn } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { Pace } from "./pace.js";
-import { RecordsSource } from "./records-source.js";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { Pace } from "./pace.ts";
+import { RecordsSource } from "./records-source.ts";
 
 /** The parts of a response, in order. A gap stands for records that are still in the store. */
 export type LongResponse = readonly (MessagePart | Gap)[];

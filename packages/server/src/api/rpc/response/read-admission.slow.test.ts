@@ -1,7 +1,7 @@
 import { Client, op } from "@kvorum/client";
 import { Store } from "@kvorum/mvcc";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { startEmbedded } from "../../../embed.js";
+import { startEmbedded } from "../../../embed.ts";
 
 const KEYS = 20_000;
 const READS = 40;

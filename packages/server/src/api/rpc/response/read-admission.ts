@@ -2,9 +2,9 @@
 // connection's send buffer.
 import type { RawResponse, UnreadList } from "@kvorum/api";
 import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
-import type { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { isLocal } from "../concurrency/local-client.js";
-import { failRead } from "./responder.js";
+import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { isLocal } from "../concurrency/local-client.ts";
+import { failRead } from "./responder.ts";
 
 /**
  * Runs a read through the work queue, with backpressure from the call's connection.

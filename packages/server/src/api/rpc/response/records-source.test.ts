@@ -4,7 +4,7 @@ import { runInNewContext } from "node:vm";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { isLongerThan, RecordsSource } from "./records-source.js";
+import { isLongerThan, RecordsSource } from "./records-source.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
 

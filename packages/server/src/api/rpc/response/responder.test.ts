@@ -9,8 +9,8 @@ import {
 import { type ClusterId, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { MessagePart, SplicedMessage, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { Responder } from "./responder.js";
+import { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { Responder } from "./responder.ts";
 
 const TERM = 3;
 

@@ -17,15 +17,15 @@ import {
   type UnaryCall,
 } from "@kvorum/grpc";
 import { type LatestRecord, MvccError, mvccLimits } from "@kvorum/mvcc";
-import { WorkQueue } from "../../../shared/admission/work-queue.js";
-import { recordOf } from "../call/call-hook.js";
+import { WorkQueue } from "../../../shared/admission/work-queue.ts";
+import { recordOf } from "../call/call-hook.ts";
 import {
   type LongResponse,
   type LongResponseOptions,
   sendLongResponse,
   withGaps,
-} from "./long-response.js";
-import { isLongerThan, RecordsSource } from "./records-source.js";
+} from "./long-response.ts";
+import { isLongerThan, RecordsSource } from "./records-source.ts";
 
 /**
  * Above this size, a response is handed to the transport in its own buffer instead of being copied,

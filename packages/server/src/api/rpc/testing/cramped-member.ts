@@ -3,7 +3,7 @@ import { Client } from "@kvorum/client";
 import { transportLimits } from "@kvorum/grpc";
 import { BufferedBackend } from "@kvorum/mvcc";
 import { onTestFinished, vi } from "vitest";
-import { startEmbedded } from "../../../embed.js";
+import { startEmbedded } from "../../../embed.ts";
 
 interface CrampedMember {
   /** Calls a method of KV with a message below 256 bytes. All calls share one connection. */

@@ -1,11 +1,11 @@
 import { apiError } from "@kvorum/api";
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, it, vi } from "vitest";
-import { openContent } from "../../../testing/open-content.js";
-import { begin, serve, stopServing, WATCH } from "../../gateway/testing/served-gateway.js";
-import type { Identities } from "../call/identities.js";
-import { WatchService } from "./watch.js";
-import type { WatchHistory } from "./watch-history.js";
+import { openContent } from "../../../testing/open-content.ts";
+import { begin, serve, stopServing, WATCH } from "../../gateway/testing/served-gateway.ts";
+import type { Identities } from "../call/identities.ts";
+import { WatchService } from "./watch.ts";
+import type { WatchHistory } from "./watch-history.ts";
 
 afterEach(stopServing);
 

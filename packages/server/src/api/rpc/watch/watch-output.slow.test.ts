@@ -4,12 +4,12 @@ import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { Status, type StreamCall } from "@kvorum/grpc";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import { openContent } from "../../../testing/open-content.js";
-import { messagesOfFrames } from "../../gateway/message-parts.js";
-import type { Identities } from "../call/identities.js";
-import { WatchService } from "./watch.js";
-import type { WatchHistory } from "./watch-history.js";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import { openContent } from "../../../testing/open-content.ts";
+import { messagesOfFrames } from "../../gateway/message-parts.ts";
+import type { Identities } from "../call/identities.ts";
+import { WatchService } from "./watch.ts";
+import type { WatchHistory } from "./watch-history.ts";
 
 /** One revision deletes 20 MB of values, for watchers that want them. */
 

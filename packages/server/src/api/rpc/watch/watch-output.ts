@@ -2,7 +2,7 @@ import { ApiError, apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { type FrameSpace, Status, type StreamCall } from "@kvorum/grpc";
 import type { ResponsePiece, WatchOutput } from "@kvorum/mvcc";
-import { failRead } from "../response/responder.js";
+import { failRead } from "../response/responder.ts";
 
 /**
  * How many responses to a client's requests may queue behind a long one. Source: about as many

@@ -2,10 +2,10 @@ import { etcdserverpb } from "@kvorum/api";
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import { expect, it } from "vitest";
-import { openContent } from "../../../testing/open-content.js";
-import type { Identities } from "../call/identities.js";
-import { WatchService } from "./watch.js";
-import type { WatchHistory } from "./watch-history.js";
+import { openContent } from "../../../testing/open-content.ts";
+import type { Identities } from "../call/identities.ts";
+import { WatchService } from "./watch.ts";
+import type { WatchHistory } from "./watch-history.ts";
 
 const { WatchRequest } = etcdserverpb;
 

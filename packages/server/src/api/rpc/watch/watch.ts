@@ -2,14 +2,14 @@ import { ApiError, apiError, decodeMessage, etcdserverpb } from "@kvorum/api";
 import type { Clock, Prng } from "@kvorum/base";
 import { type Method, Status, type StreamCall } from "@kvorum/grpc";
 import type { WatchHub, WatchStream } from "@kvorum/mvcc";
-import type { ReadIndexQueue } from "../../../replication/consensus/read-index.js";
-import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.js";
-import type { AuthStore } from "../../../state-machine/auth/auth-store.js";
-import { recordOf } from "../call/call-hook.js";
-import { failWith } from "../call/guard.js";
-import type { Identities } from "../call/identities.js";
-import { HISTORY, requireHistory, type WatchHistory } from "./watch-history.js";
-import { CallWatchOutput } from "./watch-output.js";
+import type { ReadIndexQueue } from "../../../replication/consensus/read-index.ts";
+import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
+import { recordOf } from "../call/call-hook.ts";
+import { failWith } from "../call/guard.ts";
+import type { Identities } from "../call/identities.ts";
+import { HISTORY, requireHistory, type WatchHistory } from "./watch-history.ts";
+import { CallWatchOutput } from "./watch-output.ts";
 
 export interface WatchServiceOptions {
   readonly hub: WatchHub;

@@ -7,8 +7,8 @@ import {
   encodeMessage,
   etcdserverpb,
 } from "@kvorum/api";
-import { createInnerPeer } from "../../../shared/http/inner-peer.js";
-import type { Asker, ClusterAccess, MemberAccess } from "../cluster-access.js";
+import { createInnerPeer } from "../../../shared/http/inner-peer.ts";
+import type { Asker, ClusterAccess, MemberAccess } from "../cluster-access.ts";
 
 export const asker: Asker = {
   metadata: { get: () => undefined, getAll: () => [] },

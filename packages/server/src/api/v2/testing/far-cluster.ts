@@ -1,11 +1,11 @@
 import { apiError, etcdserverpb, mvccpb } from "@kvorum/api";
 import { SimulatedClock, utf8, utf8Text, type Waiter } from "@kvorum/base";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import type { PutWatch, V2Access } from "../access.js";
-import type { BatchLimits } from "../batch.js";
-import { Changes } from "../changes.js";
-import { Content, EVENTS, INDEX } from "../records.js";
-import { Replica } from "../replica.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import type { PutWatch, V2Access } from "../access.ts";
+import type { BatchLimits } from "../batch.ts";
+import { Changes } from "../changes.ts";
+import { Content, EVENTS, INDEX } from "../records.ts";
+import { Replica } from "../replica.ts";
 
 /** A client that stays connected. */
 export const CONNECTED: Waiter = { cancelled: false };

@@ -6,12 +6,12 @@ import { writeBoltFileTo } from "@kvorum/backends/boltfile";
 import { type FileSystem, hexId, MemoryFileSystem, syncNames, utf8 } from "@kvorum/base";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { type ConfChangeType, type Entry, EntryType, encodeConfChange } from "@kvorum/raft";
-import { dataDirPaths } from "../../../data-dir/data-dir-paths.js";
-import { type Position, writePosition } from "../../../data-dir/position.js";
-import { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
-import { Wal } from "../../../data-dir/wal/wal.js";
-import { confStateOf } from "../../../replication/consensus/open-raft-node.js";
-import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.js";
+import { dataDirPaths } from "../../../data-dir/data-dir-paths.ts";
+import { type Position, writePosition } from "../../../data-dir/position.ts";
+import { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import { Wal } from "../../../data-dir/wal/wal.ts";
+import { confStateOf } from "../../../replication/consensus/open-raft-node.ts";
+import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.ts";
 
 export const PATHS = dataDirPaths("/data");
 export const DATABASE = join(PATHS.snapDirectory, "db");

@@ -3,10 +3,10 @@
 import { WireReader } from "@kvorum/api";
 import { assert, type FileSystem } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
-import type { DataDirPaths } from "../../../data-dir/data-dir-paths.js";
-import { decodeEntry } from "../../../data-dir/decode-entry.js";
-import { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
-import { listSegments } from "../../../data-dir/wal/read-wal.js";
+import type { DataDirPaths } from "../../../data-dir/data-dir-paths.ts";
+import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import { listSegments } from "../../../data-dir/wal/read-wal.ts";
 import {
   decodeHardState,
   decodeMetadata,
@@ -14,9 +14,9 @@ import {
   EMPTY_HARD_STATE,
   RecordType,
   type WalRecord,
-} from "../../../data-dir/wal/records.js";
-import { scanSegments } from "../../../data-dir/wal/scan.js";
-import type { SegmentName } from "../../../data-dir/wal/segment-name.js";
+} from "../../../data-dir/wal/records.ts";
+import { scanSegments } from "../../../data-dir/wal/scan.ts";
+import type { SegmentName } from "../../../data-dir/wal/segment-name.ts";
 
 /** The Raft log that etcd starts with. Throws where etcd would exit, or 3.6 and 3.7 would differ. */
 export async function readAsEtcd(fs: FileSystem, paths: DataDirPaths) {

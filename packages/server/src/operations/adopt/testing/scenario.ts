@@ -5,15 +5,15 @@ import type { Engine, Op } from "@kvorum/backends";
 import { createPrng, type FileSystem, type Prng, syncNames, utf8 } from "@kvorum/base";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { ConfChangeType, type Entry, EntryType } from "@kvorum/raft";
-import { openDataDir } from "../../../data-dir/data-dir.js";
-import type { DataDirPaths } from "../../../data-dir/data-dir-paths.js";
-import { etcdDatabasePath } from "../../../data-dir/foreign-data.js";
-import { type Position, writeConfState, writeStorageVersion } from "../../../data-dir/position.js";
-import { receivedDatabasePath } from "../../../data-dir/received-marks.js";
-import { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
-import { Wal } from "../../../data-dir/wal/wal.js";
-import { confStateOf } from "../../../replication/consensus/open-raft-node.js";
-import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
+import { openDataDir } from "../../../data-dir/data-dir.ts";
+import type { DataDirPaths } from "../../../data-dir/data-dir-paths.ts";
+import { etcdDatabasePath } from "../../../data-dir/foreign-data.ts";
+import { type Position, writeConfState, writeStorageVersion } from "../../../data-dir/position.ts";
+import { receivedDatabasePath } from "../../../data-dir/received-marks.ts";
+import { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import { Wal } from "../../../data-dir/wal/wal.ts";
+import { confStateOf } from "../../../replication/consensus/open-raft-node.ts";
+import type { ClusterMember } from "../../../shared/cluster/cluster-member.ts";
 import {
   changeEntry,
   type DatabaseContent,
@@ -22,7 +22,7 @@ import {
   memberOf,
   requestEntry,
   writeDatabase,
-} from "./etcd-directory.js";
+} from "./etcd-directory.ts";
 
 export interface ScenarioOptions {
   readonly fs: FileSystem;

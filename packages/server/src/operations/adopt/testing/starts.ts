@@ -3,18 +3,18 @@ import type { FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { verifiedView } from "@kvorum/mvcc";
 import type { Entry, HardState } from "@kvorum/raft";
-import { closeDisk, openDisk } from "../../../boot/open-disk.js";
-import { bootOptions } from "../../../boot/testing/boot-options.js";
-import { dataDirPaths } from "../../../data-dir/data-dir-paths.js";
-import { hasEtcdDatabase } from "../../../data-dir/foreign-data.js";
-import type { Position } from "../../../data-dir/position.js";
-import { receivedDatabasePath } from "../../../data-dir/received-marks.js";
-import { texts } from "../../../data-dir/wal/test-support.js";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { fileEngine } from "../../convert/testing/file-engine.js";
-import { type AdoptOptions, adoptDataDir } from "../adopt-data-dir.js";
-import { convertToEtcd, finishReturn, type ToEtcdOptions } from "../convert-to-etcd.js";
-import { readStoreState } from "../store-state.js";
+import { closeDisk, openDisk } from "../../../boot/open-disk.ts";
+import { bootOptions } from "../../../boot/testing/boot-options.ts";
+import { dataDirPaths } from "../../../data-dir/data-dir-paths.ts";
+import { hasEtcdDatabase } from "../../../data-dir/foreign-data.ts";
+import type { Position } from "../../../data-dir/position.ts";
+import { receivedDatabasePath } from "../../../data-dir/received-marks.ts";
+import { texts } from "../../../data-dir/wal/test-support.ts";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { fileEngine } from "../../convert/testing/file-engine.ts";
+import { type AdoptOptions, adoptDataDir } from "../adopt-data-dir.ts";
+import { convertToEtcd, finishReturn, type ToEtcdOptions } from "../convert-to-etcd.ts";
+import { readStoreState } from "../store-state.ts";
 import {
   DATABASE,
   type DirectoryContent,
@@ -23,8 +23,8 @@ import {
   recordsOf,
   TERM,
   writeDatabase,
-} from "./etcd-directory.js";
-import { readAsEtcd } from "./etcd-start.js";
+} from "./etcd-directory.ts";
+import { readAsEtcd } from "./etcd-start.ts";
 
 export const NO_LOCK = { release: async () => {} };
 export const COMMON = {

@@ -17,7 +17,7 @@ import {
   WireError,
 } from "@kvorum/api";
 import { asBuffer, hexId, latin1ToBytes, prefixEnd } from "@kvorum/base";
-import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
+import type { AppliedResponse } from "../../../state-machine/apply/applied-response.ts";
 
 /** JSON leaves out a field that is undefined. */
 export type Fields = Record<string, unknown>;

@@ -1,8 +1,8 @@
 import { apiError, kvorumpb, etcdserverpb as pb, v3electionpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { encoded, observed, rangeOf } from "../testing/observed.js";
-import { auditLimits } from "./limits.js";
+import { encoded, observed, rangeOf } from "../testing/observed.ts";
+import { auditLimits } from "./limits.ts";
 
 const putOf = (key: Buffer) => encoded(pb.PutRequest, { key, value: Buffer.from("secret") });
 const put = putOf(Buffer.from("k"));

@@ -1,20 +1,20 @@
 import { type ApiError, apiErrorName, type etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
-import type { LeaseExpiry } from "../../../replication/lease/lease-expirer.js";
-import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
-import { IDLE, type Waiter } from "../../../state-machine/auth/tokens/tokens.js";
-import type { Client } from "../clients.js";
-import { isWrite, type ObservedMethod, writesLocally } from "../observed-method.js";
+import type { LeaseExpiry } from "../../../replication/lease/lease-expirer.ts";
+import type { AppliedResponse } from "../../../state-machine/apply/applied-response.ts";
+import { IDLE, type Waiter } from "../../../state-machine/auth/tokens/tokens.ts";
+import type { Client } from "../clients.ts";
+import { isWrite, type ObservedMethod, writesLocally } from "../observed-method.ts";
 import {
   type Fields,
   leaseText,
   rangeFields,
   requestFields,
   responseFields,
-} from "./audit-fields.js";
-import type { AuditQueue } from "./audit-queue.js";
-import { auditLimits } from "./limits.js";
+} from "./audit-fields.ts";
+import type { AuditQueue } from "./audit-queue.ts";
+import { auditLimits } from "./limits.ts";
 
 /** A call as the audit log sees it. */
 export interface AuditedCall {

@@ -1,9 +1,9 @@
 import { setImmediate as settled } from "node:timers/promises";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { AuditQueue } from "./audit-queue.js";
-import { auditLimits } from "./limits.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { AuditQueue } from "./audit-queue.ts";
+import { auditLimits } from "./limits.ts";
 
 function queueOn(append: (lines: string) => Promise<void>) {
   const clock = new SimulatedClock();

@@ -1,7 +1,7 @@
 import { type Clock, messageOf, type Timer } from "@kvorum/base";
-import type { Cell } from "../../../shared/observe/labelled-counters.js";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { auditLimits } from "./limits.js";
+import type { Cell } from "../../../shared/observe/labelled-counters.ts";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { auditLimits } from "./limits.ts";
 
 /** Where batches of lines go, one batch at a time. */
 export interface AuditFile {

@@ -1,8 +1,8 @@
 import type { Worker } from "node:worker_threads";
 import { messageOf } from "@kvorum/base";
 import { onThreadMessage, startThread } from "@kvorum/base/node";
-import type { LogRotation } from "../../../shared/config/config.js";
-import type { AuditFile } from "./audit-queue.js";
+import type { LogRotation } from "../../../shared/config/config.ts";
+import type { AuditFile } from "./audit-queue.ts";
 
 export interface AuditFileOptions {
   readonly path: string;

@@ -4,8 +4,8 @@ import { dirname, resolve } from "node:path";
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, messageOf } from "@kvorum/base";
 import { makeDirectorySync, nodeClock } from "@kvorum/base/node";
-import { RotatingFile } from "../../../shared/observe/rotating-file.js";
-import type { AuditFileOptions, AuditResponse } from "./audit-thread.js";
+import { RotatingFile } from "../../../shared/observe/rotating-file.ts";
+import type { AuditFileOptions, AuditResponse } from "./audit-thread.ts";
 
 const OTHERS_ACCESS = 0o007;
 const OWNER_ONLY = 0o600;

@@ -1,11 +1,11 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { type Peer, Status, type StatusCode } from "@kvorum/grpc";
-import type { LogFields } from "../../../shared/observe/logger.js";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { AuditLog } from "../audit/audit-log.js";
-import type { TokenNames } from "../clients.js";
-import { RequestObserver } from "../request-observer.js";
+import type { LogFields } from "../../../shared/observe/logger.ts";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { AuditLog } from "../audit/audit-log.ts";
+import type { TokenNames } from "../clients.ts";
+import { RequestObserver } from "../request-observer.ts";
 
 export function peerAt(remoteAddress: string): Peer {
   const socket = { remoteAddress, remotePort: 7 } as Peer["socket"];

@@ -1,7 +1,7 @@
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import type { ReadOwner } from "../../../replication/consensus/read-index.js";
-import { RevisionTimes } from "./revision-times.js";
+import type { ReadOwner } from "../../../replication/consensus/read-index.ts";
+import { RevisionTimes } from "./revision-times.ts";
 
 const PATH = "/member/revision-times";
 const HOUR_MS = 3_600_000;

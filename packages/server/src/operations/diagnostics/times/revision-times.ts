@@ -1,14 +1,14 @@
 import { type Clock, type MainRevision, type Timer, utf8 } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { RawNode } from "@kvorum/raft";
-import type { MemberParts } from "../../../boot/open-member.js";
-import { memberPath } from "../../../data-dir/data-dir-paths.js";
-import type { Position } from "../../../data-dir/position.js";
-import type { Consensus } from "../../../replication/consensus/consensus.js";
-import type { ReadIndexQueue } from "../../../replication/consensus/read-index.js";
-import { diagnosticsLimits } from "../limits.js";
-import { SpansFile, type SpansFileOptions } from "./spans-file.js";
-import { type RevisionAt, type Span, TERM_MODULUS, TimeSpans } from "./time-spans.js";
+import type { MemberParts } from "../../../boot/open-member.ts";
+import { memberPath } from "../../../data-dir/data-dir-paths.ts";
+import type { Position } from "../../../data-dir/position.ts";
+import type { Consensus } from "../../../replication/consensus/consensus.ts";
+import type { ReadIndexQueue } from "../../../replication/consensus/read-index.ts";
+import { diagnosticsLimits } from "../limits.ts";
+import { SpansFile, type SpansFileOptions } from "./spans-file.ts";
+import { type RevisionAt, type Span, TERM_MODULUS, TimeSpans } from "./time-spans.ts";
 
 export interface RevisionTimesOptions {
   readonly clock: Clock;

@@ -8,9 +8,9 @@ import {
   rethrowInvariant,
   systemCode,
 } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { diagnosticsLimits } from "../limits.js";
-import type { Span, TimeSpans } from "./time-spans.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { diagnosticsLimits } from "../limits.ts";
+import type { Span, TimeSpans } from "./time-spans.ts";
 
 export interface SpansFileOptions {
   readonly fs: FileSystem;

@@ -1,7 +1,7 @@
 import type { MainRevision } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import type { Position } from "../../../data-dir/position.js";
-import { diagnosticsLimits } from "../limits.js";
+import type { Position } from "../../../data-dir/position.ts";
+import { diagnosticsLimits } from "../limits.ts";
 
 /**
  * The revisions after those of the previous span, up to `revision`, were written between two wall

@@ -1,6 +1,6 @@
 import type { StatusCode } from "@kvorum/grpc";
-import type { HookedCall } from "../../../api/rpc/call/call-hook.js";
-import type { ObservedMethod } from "../observed-method.js";
+import type { HookedCall } from "../../../api/rpc/call/call-hook.ts";
+import type { ObservedMethod } from "../observed-method.ts";
 
 /** Makes a span for each sampled call. This file has only types, so it doesn't load the SDK. */
 export interface CallTracer {

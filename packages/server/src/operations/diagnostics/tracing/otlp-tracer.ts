@@ -19,11 +19,11 @@ import {
   TraceIdRatioBasedSampler,
   TracerProvider,
 } from "@opentelemetry/sdk-trace";
-import type { HookedCall } from "../../../api/rpc/call/call-hook.js";
-import type { TracingConfig } from "../../../shared/config/config.js";
-import type { Logger } from "../../../shared/observe/logger.js";
-import type { ObservedMethod } from "../observed-method.js";
-import type { CallSpan, CallTracer } from "./call-tracer.js";
+import type { HookedCall } from "../../../api/rpc/call/call-hook.ts";
+import type { TracingConfig } from "../../../shared/config/config.ts";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import type { ObservedMethod } from "../observed-method.ts";
+import type { CallSpan, CallTracer } from "./call-tracer.ts";
 
 /** Source: grpc-go's MinConnectTimeout. */
 const HANDSHAKE_TIMEOUT_MS = 20_000;

@@ -1,7 +1,7 @@
 import { createPrng, latin1ToBytes, varintEnd, varintValue } from "@kvorum/base";
 import { BYTES_PER_REQUEST, PREFIX_SEGMENTS_MAX } from "@kvorum/base/keyspace";
-import { trafficLimits } from "./limits.js";
-import type { Row, TopTable } from "./top-table.js";
+import { trafficLimits } from "./limits.ts";
+import type { Row, TopTable } from "./top-table.ts";
 
 const SLASH = 0x2f;
 /** A power of two, and enough for a full table to have few collisions. */

@@ -2,10 +2,10 @@ import { etcdserverpb as pb, v3electionpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import { expect, test } from "vitest";
-import { encoded, observed, peerAt, rangeOf } from "../testing/observed.js";
-import { trafficLimits } from "./limits.js";
-import { TopTable } from "./top-table.js";
-import type { TrafficReport } from "./traffic.js";
+import { encoded, observed, peerAt, rangeOf } from "../testing/observed.ts";
+import { trafficLimits } from "./limits.ts";
+import { TopTable } from "./top-table.ts";
+import type { TrafficReport } from "./traffic.ts";
 
 const key = Buffer.from("/jobs/1");
 const put = encoded(pb.PutRequest, { key, value: Buffer.from("v") });

@@ -1,12 +1,12 @@
 import { kvorumpb } from "@kvorum/api";
 import { type Clock, createPrng, latin1ToBytes, type Timer, turn } from "@kvorum/base";
 import { BYTES_PER_REQUEST, parentOfPrefix } from "@kvorum/base/keyspace";
-import type { Watchers } from "../../../api/rpc/call/call-hook.js";
-import type { Client } from "../clients.js";
-import type { ObservedMethod } from "../observed-method.js";
-import { PrefixFinder, prefixOf } from "./key-prefix.js";
-import { trafficLimits } from "./limits.js";
-import { type Counts, Row, TopTable } from "./top-table.js";
+import type { Watchers } from "../../../api/rpc/call/call-hook.ts";
+import type { Client } from "../clients.ts";
+import type { ObservedMethod } from "../observed-method.ts";
+import { PrefixFinder, prefixOf } from "./key-prefix.ts";
+import { trafficLimits } from "./limits.ts";
+import { type Counts, Row, TopTable } from "./top-table.ts";
 
 /** A call as the counters see it. Its counts are those not yet added to a bucket. */
 export interface CountedCall extends Counts {

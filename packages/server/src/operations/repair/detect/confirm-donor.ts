@@ -1,10 +1,10 @@
 import type { MemberId } from "@kvorum/base";
-import type { MemberParts } from "../../../boot/open-member.js";
-import { MemberWal } from "../member-wal.js";
-import { readRepairs } from "../past-repairs.js";
-import { findRepairLoop } from "../repair-limit.js";
-import { askDonors, type DonorVerdict } from "../sources/donors.js";
-import type { DonorResponse, Donors } from "./repair-exit.js";
+import type { MemberParts } from "../../../boot/open-member.ts";
+import { MemberWal } from "../member-wal.ts";
+import { readRepairs } from "../past-repairs.ts";
+import { findRepairLoop } from "../repair-limit.ts";
+import { askDonors, type DonorVerdict } from "../sources/donors.ts";
+import type { DonorResponse, Donors } from "./repair-exit.ts";
 
 /**
  * Asks the peers of a running member whether they could repair it. No store is transferred, and

@@ -1,8 +1,8 @@
 import { BackendError } from "@kvorum/backends";
 import { createPrng, type MemberId, pause, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { type Donors, RepairExit, type RepairExitOptions } from "./repair-exit.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { type Donors, RepairExit, type RepairExitOptions } from "./repair-exit.ts";
 
 const MINUTE_MS = 60_000;
 const REPAIR_MS = 30_000;

@@ -1,7 +1,7 @@
 import { BackendError } from "@kvorum/backends";
 import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.ts";
 
 /**
  * A running member's response when it is asked for its store.

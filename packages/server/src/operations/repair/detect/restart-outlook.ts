@@ -1,12 +1,12 @@
 // Tells the operator of a member that is serving with a corrupt store what a restart would do.
 import { messageOf, rethrowInvariant } from "@kvorum/base";
-import type { MemberParts } from "../../../boot/open-member.js";
-import { acceptCommand } from "../../../data-dir/accept-command.js";
-import { MemberWal } from "../member-wal.js";
-import { RepairError } from "../repair-error.js";
-import { ownWal } from "../sources/local-sources.js";
-import type { RepairSource } from "../sources/source.js";
-import { confirmDonor } from "./confirm-donor.js";
+import type { MemberParts } from "../../../boot/open-member.ts";
+import { acceptCommand } from "../../../data-dir/accept-command.ts";
+import { MemberWal } from "../member-wal.ts";
+import { RepairError } from "../repair-error.ts";
+import { ownWal } from "../sources/local-sources.ts";
+import type { RepairSource } from "../sources/source.ts";
+import { confirmDonor } from "./confirm-donor.ts";
 
 /** How long the peers and the archive have to respond. */
 const ASK_MS_MAX = 5_000;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { firstScrubDelayMs, nextScrubDelayMs } from "./scrub-schedule.js";
+import { firstScrubDelayMs, nextScrubDelayMs } from "./scrub-schedule.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;

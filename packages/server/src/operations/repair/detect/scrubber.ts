@@ -1,11 +1,11 @@
 import { type MemberId, messageOf, rethrowInvariant, type Timer } from "@kvorum/base";
 import { scrubStore } from "@kvorum/mvcc";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import { memberPath } from "../../../data-dir/data-dir-paths.js";
-import { isCorruption } from "../../../state-machine/store/is-corruption.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.js";
-import { firstScrubDelayMs, nextScrubDelayMs, type ScrubSchedule } from "./scrub-schedule.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import { memberPath } from "../../../data-dir/data-dir-paths.ts";
+import { isCorruption } from "../../../state-machine/store/is-corruption.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import type { SeenCorruption } from "../../../state-machine/store/seen-corruption.ts";
+import { firstScrubDelayMs, nextScrubDelayMs, type ScrubSchedule } from "./scrub-schedule.ts";
 
 export interface ScrubberOptions {
   readonly id: MemberId;

@@ -1,10 +1,10 @@
 import type { MemberId } from "@kvorum/base";
-import type { MemberParts } from "../../../boot/open-member.js";
-import type { RepairSource } from "../sources/source.js";
-import { confirmDonor } from "./confirm-donor.js";
-import { RepairExit } from "./repair-exit.js";
-import { logRestartOutlook } from "./restart-outlook.js";
-import { Scrubber } from "./scrubber.js";
+import type { MemberParts } from "../../../boot/open-member.ts";
+import type { RepairSource } from "../sources/source.ts";
+import { confirmDonor } from "./confirm-donor.ts";
+import { RepairExit } from "./repair-exit.ts";
+import { logRestartOutlook } from "./restart-outlook.ts";
+import { Scrubber } from "./scrubber.ts";
 
 export interface ScrubParts {
   readonly scrubber: Scrubber;

@@ -1,14 +1,14 @@
 // Finds the members that can donate a store.
 import type { FastEngine } from "@kvorum/backends";
 import { type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import type { DonorResponse } from "../../../replication/peer/codec/repair-codec.js";
-import { peerLimits } from "../../../replication/peer/limits.js";
-import { PeerError } from "../../../replication/peer/peer-error.js";
-import { requestTimeoutMsOf } from "../../../shared/timing.js";
-import type { MemberWal } from "../member-wal.js";
-import { placePosition, provesHistory } from "../placement.js";
-import { RepairError } from "../repair-error.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import type { DonorResponse } from "../../../replication/peer/codec/repair-codec.ts";
+import { peerLimits } from "../../../replication/peer/limits.ts";
+import { PeerError } from "../../../replication/peer/peer-error.ts";
+import { requestTimeoutMsOf } from "../../../shared/timing.ts";
+import type { MemberWal } from "../member-wal.ts";
+import { placePosition, provesHistory } from "../placement.ts";
+import { RepairError } from "../repair-error.ts";
 
 /** A member that looks for a donor. */
 export interface Asker {

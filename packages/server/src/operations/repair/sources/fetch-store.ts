@@ -1,7 +1,7 @@
 import { messageOf, pause, rethrowInvariant } from "@kvorum/base";
-import { repairLimits } from "../limits.js";
-import { RepairError } from "../repair-error.js";
-import type { NewStore, RepairContext, RepairSource } from "./source.js";
+import { repairLimits } from "../limits.ts";
+import { RepairError } from "../repair-error.ts";
+import type { NewStore, RepairContext, RepairSource } from "./source.ts";
 
 export interface FetchOptions {
   /** What an operator can do if no source has a store. */

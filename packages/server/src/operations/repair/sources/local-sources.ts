@@ -1,14 +1,14 @@
 // The sources of a repair that lie within the member's own data directory.
 import { basename, join } from "node:path";
 import { checkStore } from "@kvorum/mvcc";
-import { readReceivedMarks } from "../../../data-dir/received-marks.js";
-import { filesOfStore } from "../../../data-dir/unnamed-stores.js";
-import { readStoreHead } from "../../../replication/consensus/log/complete-snapshot.js";
-import { isCorruption } from "../../../state-machine/store/is-corruption.js";
-import { placeStore } from "../placement.js";
-import { RepairError } from "../repair-error.js";
-import { buildNewStore } from "../replace-store.js";
-import type { NewStore, RepairContext, RepairSource, SourceContext } from "./source.js";
+import { readReceivedMarks } from "../../../data-dir/received-marks.ts";
+import { filesOfStore } from "../../../data-dir/unnamed-stores.ts";
+import { readStoreHead } from "../../../replication/consensus/log/complete-snapshot.ts";
+import { isCorruption } from "../../../state-machine/store/is-corruption.ts";
+import { placeStore } from "../placement.ts";
+import { RepairError } from "../repair-error.ts";
+import { buildNewStore } from "../replace-store.ts";
+import type { NewStore, RepairContext, RepairSource, SourceContext } from "./source.ts";
 
 /** An empty store, to which the whole log is applied. */
 export const ownWal: RepairSource = {

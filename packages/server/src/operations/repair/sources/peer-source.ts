@@ -1,20 +1,20 @@
 import { batchBytes } from "@kvorum/backends";
 import { hex16, hexId, pause, rethrowInvariant } from "@kvorum/base";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import { decodeMembership } from "../../../data-dir/snap-files/membership-json.js";
-import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.js";
-import { StorageError } from "../../../data-dir/storage-error.js";
-import { BEING_REPAIRED, type DonorOffer } from "../../../replication/peer/codec/repair-codec.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import { decodeMembership } from "../../../data-dir/snap-files/membership-json.ts";
+import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.ts";
+import { StorageError } from "../../../data-dir/storage-error.ts";
+import { BEING_REPAIRED, type DonorOffer } from "../../../replication/peer/codec/repair-codec.ts";
 import type {
   Donation,
   DonationInbox,
-} from "../../../replication/peer/http/handlers/repair-handlers.js";
-import { openerOfRecords, StoppableSource } from "../../../state-machine/store/received-stores.js";
-import { repairLimits } from "../limits.js";
-import type { MemberWal } from "../member-wal.js";
-import { placeStore } from "../placement.js";
-import { RepairError } from "../repair-error.js";
-import { buildNewStore } from "../replace-store.js";
+} from "../../../replication/peer/http/handlers/repair-handlers.ts";
+import { openerOfRecords, StoppableSource } from "../../../state-machine/store/received-stores.ts";
+import { repairLimits } from "../limits.ts";
+import type { MemberWal } from "../member-wal.ts";
+import { placeStore } from "../placement.ts";
+import { RepairError } from "../repair-error.ts";
+import { buildNewStore } from "../replace-store.ts";
 import {
   type Asker,
   askDonor,
@@ -22,8 +22,8 @@ import {
   type DonorVerdict,
   peersOf,
   refusalOf,
-} from "./donors.js";
-import type { NewStore, RepairContext, RepairSource } from "./source.js";
+} from "./donors.ts";
+import type { NewStore, RepairContext, RepairSource } from "./source.ts";
 
 /** A request for a donor's store. It exists until the store begins to arrive. */
 interface Order {

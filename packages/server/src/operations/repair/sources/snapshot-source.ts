@@ -2,17 +2,17 @@
 import { batchBytes, type View } from "@kvorum/backends";
 import { readBoltFile, verifySnapshotFile } from "@kvorum/backends/boltfile";
 import type { File } from "@kvorum/base";
-import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.js";
-import { type Fill, fillStore, withCheckpoint } from "../../../data-dir/snapshot/fill-store.js";
-import { importBolt } from "../../../data-dir/snapshot/import-bolt.js";
-import { openSnapshot } from "../../../data-dir/snapshot/open-snapshot.js";
-import { readStoreHead } from "../../../replication/consensus/log/complete-snapshot.js";
-import { type Beginning, findBeginning } from "../find-beginning.js";
-import { isSameHistory, otherHistory, placeStore, type StoreHead } from "../placement.js";
-import { knownRevisions, readUnproven, refuteStore } from "../refute-store.js";
-import { RepairError } from "../repair-error.js";
-import { buildNewStore } from "../replace-store.js";
-import type { NewStore, Plan, PlanContext, RepairContext, SourceContext } from "./source.js";
+import { DiskReserve } from "../../../data-dir/snapshot/disk-reserve.ts";
+import { type Fill, fillStore, withCheckpoint } from "../../../data-dir/snapshot/fill-store.ts";
+import { importBolt } from "../../../data-dir/snapshot/import-bolt.ts";
+import { openSnapshot } from "../../../data-dir/snapshot/open-snapshot.ts";
+import { readStoreHead } from "../../../replication/consensus/log/complete-snapshot.ts";
+import { type Beginning, findBeginning } from "../find-beginning.ts";
+import { isSameHistory, otherHistory, placeStore, type StoreHead } from "../placement.ts";
+import { knownRevisions, readUnproven, refuteStore } from "../refute-store.ts";
+import { RepairError } from "../repair-error.ts";
+import { buildNewStore } from "../replace-store.ts";
+import type { NewStore, Plan, PlanContext, RepairContext, SourceContext } from "./source.ts";
 
 export interface SnapshotSourceOptions {
   readonly path: string;

@@ -1,8 +1,8 @@
 import type { Clock, LogIndex, MainRevision } from "@kvorum/base";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import type { InstallContext } from "../../../state-machine/store/install-snapshot.js";
-import type { MemberWal } from "../member-wal.js";
-import type { Placement, StoreHead } from "../placement.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import type { InstallContext } from "../../../state-machine/store/install-snapshot.ts";
+import type { MemberWal } from "../member-wal.ts";
+import type { Placement, StoreHead } from "../placement.ts";
 
 /** A member that is being repaired. Its data directory and its WAL are locked. */
 export interface RepairContext extends InstallContext {

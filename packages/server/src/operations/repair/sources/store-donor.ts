@@ -3,25 +3,25 @@ import type { Coding } from "@kvorum/backends/recordstream";
 import { hexId, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
 import { checkedView } from "@kvorum/mvcc";
 import { type Message, MessageType } from "@kvorum/raft";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import type { History } from "../../../data-dir/history/history.js";
-import type { Position } from "../../../data-dir/position.js";
-import { endWith } from "../../../data-dir/snapshot/end-with.js";
-import { holdStore } from "../../../data-dir/snapshot/hold-store.js";
-import { sendStore } from "../../../data-dir/snapshot/send-store.js";
-import type { Consensus } from "../../../replication/consensus/consensus.js";
-import { completeSnapshot } from "../../../replication/consensus/log/complete-snapshot.js";
-import type { Donor } from "../../../replication/link/peer-link.js";
-import { LOG_HOLD_MS } from "../../../replication/link/snapshot-exchange.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import type { History } from "../../../data-dir/history/history.ts";
+import type { Position } from "../../../data-dir/position.ts";
+import { endWith } from "../../../data-dir/snapshot/end-with.ts";
+import { holdStore } from "../../../data-dir/snapshot/hold-store.ts";
+import { sendStore } from "../../../data-dir/snapshot/send-store.ts";
+import type { Consensus } from "../../../replication/consensus/consensus.ts";
+import { completeSnapshot } from "../../../replication/consensus/log/complete-snapshot.ts";
+import type { Donor } from "../../../replication/link/peer-link.ts";
+import { LOG_HOLD_MS } from "../../../replication/link/snapshot-exchange.ts";
 import type {
   DonorRefusal,
   DonorResponse,
   RepairRequest,
-} from "../../../replication/peer/codec/repair-codec.js";
-import type { Cluster } from "../../../shared/cluster/cluster.js";
-import type { InstallContext } from "../../../state-machine/store/install-snapshot.js";
-import { isCorruption } from "../../../state-machine/store/is-corruption.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
+} from "../../../replication/peer/codec/repair-codec.ts";
+import type { Cluster } from "../../../shared/cluster/cluster.ts";
+import type { InstallContext } from "../../../state-machine/store/install-snapshot.ts";
+import { isCorruption } from "../../../state-machine/store/is-corruption.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
 
 export interface StoreDonorOptions {
   readonly member: MemberOptions;

@@ -5,8 +5,8 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { nodeClock, nodeFileSystem, SIGNAL_ECHO_MS } from "@kvorum/base/node";
-import { readStoredEngine } from "../../../data-dir/stored-engine.js";
-import { type ClusterSettings, isLogSet, readClusterSettings } from "./cluster-settings.js";
+import { readStoredEngine } from "../../../data-dir/stored-engine.ts";
+import { type ClusterSettings, isLogSet, readClusterSettings } from "./cluster-settings.ts";
 
 const READY_WITHIN_MS = 60_000;
 const POLL_MS = 100;

@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
-import { ClientMemory } from "../../../shared/admission/client-memory.js";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { ConnectionLimit } from "../connection-limit.js";
-import type { HeldPortOptions } from "../held-port.js";
+import { ClientMemory } from "../../../shared/admission/client-memory.ts";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { ConnectionLimit } from "../connection-limit.ts";
+import type { HeldPortOptions } from "../held-port.ts";
 
 /** A plain port of 127.0.0.1 that the system chooses, with room for everybody. */
 export function testPort(options: Partial<HeldPortOptions> = {}): HeldPortOptions {

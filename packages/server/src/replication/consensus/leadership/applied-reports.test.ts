@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { AppliedReports } from "./applied-reports.js";
+import { AppliedReports } from "./applied-reports.ts";
 
 const RESPONSE = { type: MessageType.HeartbeatResp, from: 2n, index: 0 } as Message;
 const ACKNOWLEDGEMENT = { type: MessageType.AppResp, from: 2n, index: 90 } as Message;

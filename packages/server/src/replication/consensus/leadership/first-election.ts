@@ -1,6 +1,6 @@
 import type { MemberId } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
-import { electionTicksOf } from "../../../shared/timing.js";
+import { electionTicksOf } from "../../../shared/timing.ts";
 
 export interface FirstElectionOptions {
   readonly node: Pick<RawNode, "id" | "leader" | "tick" | "status">;

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { HeartbeatWatch } from "./heartbeat-watch.js";
+import { HeartbeatWatch } from "./heartbeat-watch.ts";
 
 const INTERVAL_MS = 100;
 

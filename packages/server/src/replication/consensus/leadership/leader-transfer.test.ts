@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { LeaderTransfer, type LeaderTransferOptions } from "./leader-transfer.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { LeaderTransfer, type LeaderTransferOptions } from "./leader-transfer.ts";
 
 const COMMITTED = 50;
 

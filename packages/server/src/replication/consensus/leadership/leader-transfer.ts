@@ -1,9 +1,9 @@
 import { apiError } from "@kvorum/api";
 import { type Clock, hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
-import type { Cluster } from "../../../shared/cluster/cluster.js";
-import type { LogFields, Logger } from "../../../shared/observe/logger.js";
-import type { Consensus } from "../consensus.js";
-import type { Peers } from "../peers.js";
+import type { Cluster } from "../../../shared/cluster/cluster.ts";
+import type { LogFields, Logger } from "../../../shared/observe/logger.ts";
+import type { Consensus } from "../consensus.ts";
+import type { Peers } from "../peers.ts";
 
 /** How often the transfer's outcome is polled. */
 const CHECK_MS = 10;

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { type Stall, StallWatch } from "./stall-watch.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { type Stall, StallWatch } from "./stall-watch.ts";
 
 const SECOND_MS = 1_000;
 

@@ -1,6 +1,6 @@
 import type { Clock, LogIndex, Timer } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
-import type { Logger } from "../../../shared/observe/logger.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
 
 export interface Stall {
   /** True if the member applies nothing; false if it is merely too slow. */

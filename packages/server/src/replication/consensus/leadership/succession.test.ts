@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Succession } from "./succession.js";
+import { Succession } from "./succession.ts";
 
 const VOTERS = [5n, 2n, 3n];
 

@@ -1,8 +1,8 @@
 import { setImmediate as settled } from "node:timers/promises";
 import type { Entry } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { makeEntries } from "../../../data-dir/wal/test-support.js";
-import { ApplyBacklog } from "./apply-backlog.js";
+import { makeEntries } from "../../../data-dir/wal/test-support.ts";
+import { ApplyBacklog } from "./apply-backlog.ts";
 
 function open(read: (first: number) => Promise<Entry[]>) {
   const events: string[] = [];

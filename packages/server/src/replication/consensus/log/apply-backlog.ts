@@ -1,7 +1,7 @@
 import { type LogIndex, rethrowInvariant } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
-import { serverLimits } from "../../../shared/limits.js";
-import { ReadBack, type ReadBackOptions } from "./read-back.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { ReadBack, type ReadBackOptions } from "./read-back.ts";
 
 export interface ApplyBacklogOptions extends ReadBackOptions {
   /** The core has entries to deliver. */

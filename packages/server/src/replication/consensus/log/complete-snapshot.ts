@@ -1,14 +1,14 @@
 import type { View } from "@kvorum/backends";
 import { assert, type LogIndex, type Term } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { type History, readStoredHistory } from "../../../data-dir/history/history.js";
-import { type Get, type Position, readPosition } from "../../../data-dir/position.js";
+import { type History, readStoredHistory } from "../../../data-dir/history/history.ts";
+import { type Get, type Position, readPosition } from "../../../data-dir/position.ts";
 import {
   encodeMembership,
   type SnapMembership,
-} from "../../../data-dir/snap-files/membership-json.js";
-import { memberFromJson } from "../../../shared/cluster/cluster-member.js";
-import { confStateOf } from "../open-raft-node.js";
+} from "../../../data-dir/snap-files/membership-json.ts";
+import { memberFromJson } from "../../../shared/cluster/cluster-member.ts";
+import { confStateOf } from "../open-raft-node.ts";
 
 /** A MsgSnap whose snapshot says exactly what the view's content stands for. */
 export interface SnapshotMessage {

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
 import { createRawNode, EntryType, type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { serverLimits } from "../../../shared/limits.js";
-import { confStateOf } from "../open-raft-node.js";
-import { EarlyAppends } from "./early-appends.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { confStateOf } from "../open-raft-node.ts";
+import { EarlyAppends } from "./early-appends.ts";
 
 const ENTRY_BYTES = 100;
 

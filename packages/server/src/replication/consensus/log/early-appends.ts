@@ -1,5 +1,5 @@
 import { type Message, MessageType, payloadBytes, type RawNode } from "@kvorum/raft";
-import { serverLimits } from "../../../shared/limits.js";
+import { serverLimits } from "../../../shared/limits.ts";
 
 type Follower = Pick<RawNode, "step" | "term" | "lastIndex" | "termAt">;
 

@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import type { Progress } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { serverLimits } from "../../../shared/limits.js";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { LaggingFollowers } from "./lagging-followers.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { LaggingFollowers } from "./lagging-followers.ts";
 
 const COUNT = 100;
 const CATCH_UP = 50;

@@ -1,7 +1,7 @@
 import { hexId, type LogIndex, type MemberId } from "@kvorum/base";
 import type { Progress, RaftStatus } from "@kvorum/raft";
-import { serverLimits } from "../../../shared/limits.js";
-import type { ReplicationOptions } from "../../replication-options.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
 
 export interface LaggingFollowersOptions {
   readonly member: Pick<

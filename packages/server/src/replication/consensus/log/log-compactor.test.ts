@@ -1,12 +1,12 @@
 import { SimulatedClock } from "@kvorum/base";
 import type { RawNode } from "@kvorum/raft";
 import { beforeEach, describe, expect, test, vi } from "vitest";
-import { encodeMembership } from "../../../data-dir/snap-files/membership-json.js";
-import type { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
-import type { Wal } from "../../../data-dir/wal/wal.js";
-import { serverLimits } from "../../../shared/limits.js";
-import type { ReplicationOptions } from "../../replication-options.js";
-import { LogCompactor } from "./log-compactor.js";
+import { encodeMembership } from "../../../data-dir/snap-files/membership-json.ts";
+import type { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import type { Wal } from "../../../data-dir/wal/wal.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
+import { LogCompactor } from "./log-compactor.ts";
 
 const COUNT = 100;
 const CATCH_UP = 30;

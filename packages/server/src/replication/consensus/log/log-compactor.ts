@@ -3,11 +3,11 @@ import type { ConfState, RawNode, Snapshot } from "@kvorum/raft";
 import {
   decodeMembership,
   type SnapMembership,
-} from "../../../data-dir/snap-files/membership-json.js";
-import type { SnapStore } from "../../../data-dir/snap-files/snap-store.js";
-import type { Wal } from "../../../data-dir/wal/wal.js";
-import { serverLimits } from "../../../shared/limits.js";
-import type { ReplicationOptions } from "../../replication-options.js";
+} from "../../../data-dir/snap-files/membership-json.ts";
+import type { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import type { Wal } from "../../../data-dir/wal/wal.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
 
 export interface LogCompactorOptions {
   readonly member: ReplicationOptions;

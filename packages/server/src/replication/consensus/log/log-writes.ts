@@ -1,6 +1,6 @@
 import { goDuration } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
-import type { Metrics } from "../../../shared/observe/metrics.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import type { Metrics } from "../../../shared/observe/metrics.ts";
 
 /** Source: etcd warnSyncDuration. */
 const SLOW_WRITE_MS = 1_000;

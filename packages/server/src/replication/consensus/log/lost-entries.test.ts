@@ -1,6 +1,6 @@
 import { type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { findLostEntries } from "./lost-entries.js";
+import { findLostEntries } from "./lost-entries.ts";
 
 const node = { id: 0xabcn, term: 3, lastIndex: 12 };
 const { Heartbeat, App } = MessageType;

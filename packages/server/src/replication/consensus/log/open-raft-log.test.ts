@@ -1,9 +1,9 @@
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import type { ReplicationOptions } from "../../replication-options.js";
-import { createJoiningRaftLog } from "./open-raft-log.js";
+import type { ClusterMember } from "../../../shared/cluster/cluster-member.ts";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
+import { createJoiningRaftLog } from "./open-raft-log.ts";
 
 test("a write of the log that takes more than a second is told of in etcd's words", async () => {
   const [clock, lines] = [new SimulatedClock(), [] as unknown[]];

@@ -13,16 +13,16 @@ import {
   encodeConfChange,
   type HardState,
 } from "@kvorum/raft";
-import { type History, HistoryBuilder } from "../../../data-dir/history/history.js";
-import type { SummarizedWal } from "../../../data-dir/judge/wal-summary.js";
-import { SEGMENT_BYTES } from "../../../data-dir/limits.js";
-import { Wal } from "../../../data-dir/wal/wal.js";
-import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.js";
-import { clusterId, memberId } from "../../../shared/cluster/ids.js";
-import type { InitialCluster } from "../../../shared/config/initial-cluster.js";
-import { serverLimits } from "../../../shared/limits.js";
-import type { ReplicationOptions } from "../../replication-options.js";
-import { LogWrites, type LogWritesOptions } from "./log-writes.js";
+import { type History, HistoryBuilder } from "../../../data-dir/history/history.ts";
+import type { SummarizedWal } from "../../../data-dir/judge/wal-summary.ts";
+import { SEGMENT_BYTES } from "../../../data-dir/limits.ts";
+import { Wal } from "../../../data-dir/wal/wal.ts";
+import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.ts";
+import { clusterId, memberId } from "../../../shared/cluster/ids.ts";
+import type { InitialCluster } from "../../../shared/config/initial-cluster.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
+import { LogWrites, type LogWritesOptions } from "./log-writes.ts";
 
 /** The Raft log, opened or newly created. */
 export interface OpenedRaftLog {

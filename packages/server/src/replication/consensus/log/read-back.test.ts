@@ -2,10 +2,10 @@ import { setImmediate as settled } from "node:timers/promises";
 import { SimulatedClock } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test, vi } from "vitest";
-import type { WantedEntries } from "../../../data-dir/wal/entry-reader.js";
-import { serverLimits } from "../../../shared/limits.js";
-import { ApplyBacklog } from "./apply-backlog.js";
-import { UnloadedEntries } from "./unloaded-entries.js";
+import type { WantedEntries } from "../../../data-dir/wal/entry-reader.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import { ApplyBacklog } from "./apply-backlog.ts";
+import { UnloadedEntries } from "./unloaded-entries.ts";
 
 const data = new Uint8Array(256 * 1024);
 

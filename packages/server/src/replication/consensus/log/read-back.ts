@@ -1,7 +1,7 @@
 import type { LogIndex } from "@kvorum/base";
 import type { Entry, RawNode } from "@kvorum/raft";
-import type { EntryReader } from "../../../data-dir/wal/entry-reader.js";
-import { serverLimits } from "../../../shared/limits.js";
+import type { EntryReader } from "../../../data-dir/wal/entry-reader.ts";
+import { serverLimits } from "../../../shared/limits.ts";
 
 export interface ReadBackOptions {
   readonly node: Pick<RawNode, "unloaded" | "termAt" | "lastIndex">;

@@ -3,23 +3,23 @@ import { bigintToBytes, MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { Snapshot } from "@kvorum/raft";
 import { expect, onTestFinished, test } from "vitest";
-import type { MemberOptions } from "../../../boot/member-options.js";
-import { closeMember, type MemberParts, openMember } from "../../../boot/open-member.js";
-import { openDataDir } from "../../../data-dir/data-dir.js";
-import { hasReceived } from "../../../data-dir/received-marks.js";
-import { encodeMembership } from "../../../data-dir/snap-files/membership-json.js";
-import { saveDatabase } from "../../../data-dir/snapshot/save-snapshot.js";
-import { wireSnapshots } from "../../../process/member/wire-snapshots.js";
-import type { ApplyLoop, Install } from "../../../state-machine/apply/apply-loop.js";
+import type { MemberOptions } from "../../../boot/member-options.ts";
+import { closeMember, type MemberParts, openMember } from "../../../boot/open-member.ts";
+import { openDataDir } from "../../../data-dir/data-dir.ts";
+import { hasReceived } from "../../../data-dir/received-marks.ts";
+import { encodeMembership } from "../../../data-dir/snap-files/membership-json.ts";
+import { saveDatabase } from "../../../data-dir/snapshot/save-snapshot.ts";
+import { wireSnapshots } from "../../../process/member/wire-snapshots.ts";
+import type { ApplyLoop, Install } from "../../../state-machine/apply/apply-loop.ts";
 import {
   installContext,
   saveReceivedDatabase,
-} from "../../../state-machine/store/install-snapshot.js";
-import { ReceivedStores } from "../../../state-machine/store/received-stores.js";
-import { keyValueOf, recordsOf } from "../../../state-machine/store/testing/records-of.js";
-import { openingOf } from "../../../testing/open-content.js";
-import type { Consensus } from "../consensus.js";
-import type { Peers } from "../peers.js";
+} from "../../../state-machine/store/install-snapshot.ts";
+import { ReceivedStores } from "../../../state-machine/store/received-stores.ts";
+import { keyValueOf, recordsOf } from "../../../state-machine/store/testing/records-of.ts";
+import { openingOf } from "../../../testing/open-content.ts";
+import type { Consensus } from "../consensus.ts";
+import type { Peers } from "../peers.ts";
 
 const INDEX = 50;
 const lock = async () => ({ release: async () => {} });

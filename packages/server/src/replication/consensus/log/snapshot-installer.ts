@@ -1,25 +1,25 @@
 import { type Clock, rethrowInvariant } from "@kvorum/base";
 import type { Snapshot } from "@kvorum/raft";
-import { type History, readStoredHistory } from "../../../data-dir/history/history.js";
-import { type Position, readPosition } from "../../../data-dir/position.js";
-import { removeStore } from "../../../data-dir/remove-store.js";
-import { decodeMembership, type SnapMember } from "../../../data-dir/snap-files/membership-json.js";
-import type { Cluster } from "../../../shared/cluster/cluster.js";
-import type { Logger } from "../../../shared/observe/logger.js";
-import type { ApplyLoop } from "../../../state-machine/apply/apply-loop.js";
+import { type History, readStoredHistory } from "../../../data-dir/history/history.ts";
+import { type Position, readPosition } from "../../../data-dir/position.ts";
+import { removeStore } from "../../../data-dir/remove-store.ts";
+import { decodeMembership, type SnapMember } from "../../../data-dir/snap-files/membership-json.ts";
+import type { Cluster } from "../../../shared/cluster/cluster.ts";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import type { ApplyLoop } from "../../../state-machine/apply/apply-loop.ts";
 import {
   buildFromReceived,
   type InstallContext,
   useReceived,
-} from "../../../state-machine/store/install-snapshot.js";
+} from "../../../state-machine/store/install-snapshot.ts";
 import {
   type OpenedStore,
   type OpenStoreOptions,
   replaceContent,
-} from "../../../state-machine/store/open-store.js";
-import type { ReceivedStores } from "../../../state-machine/store/received-stores.js";
-import type { SnapshotSink } from "../ready-loop.js";
-import type { LogCompactor } from "./log-compactor.js";
+} from "../../../state-machine/store/open-store.ts";
+import type { ReceivedStores } from "../../../state-machine/store/received-stores.ts";
+import type { SnapshotSink } from "../ready-loop.ts";
+import type { LogCompactor } from "./log-compactor.ts";
 
 export interface SnapshotInstallerOptions {
   readonly context: InstallContext;

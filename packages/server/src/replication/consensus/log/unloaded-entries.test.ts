@@ -1,9 +1,9 @@
 import { SimulatedClock } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import type { WantedEntries } from "../../../data-dir/wal/entry-reader.js";
-import { serverLimits } from "../../../shared/limits.js";
-import { UnloadedEntries } from "./unloaded-entries.js";
+import type { WantedEntries } from "../../../data-dir/wal/entry-reader.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import { UnloadedEntries } from "./unloaded-entries.ts";
 
 function entriesFrom(first: number, count: number): Entry[] {
   return Array.from({ length: count }, (_, i) => {

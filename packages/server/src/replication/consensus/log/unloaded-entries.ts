@@ -1,8 +1,8 @@
 import { type Clock, type LogIndex, rethrowInvariant, type Timer } from "@kvorum/base";
 import type { Entry, RawNode } from "@kvorum/raft";
-import { serverLimits } from "../../../shared/limits.js";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { ReadBack, type ReadBackOptions } from "./read-back.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { ReadBack, type ReadBackOptions } from "./read-back.ts";
 
 export interface UnloadedEntriesOptions extends ReadBackOptions {
   readonly node: ReadBackOptions["node"] & Pick<RawNode, "loaded" | "compact" | "appliedIndex">;

@@ -1,6 +1,6 @@
 import { type Message, MessageType } from "@kvorum/raft";
 import { expect, test } from "vitest";
-import { HeldProposals } from "./held-proposals.js";
+import { HeldProposals } from "./held-proposals.ts";
 
 const TICKS_MAX = 3;
 

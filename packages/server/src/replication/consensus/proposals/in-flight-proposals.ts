@@ -1,6 +1,6 @@
 import { Fifo } from "@kvorum/base";
-import { serverLimits } from "../../../shared/limits.js";
-import type { Proposals } from "./sent-proposals.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import type { Proposals } from "./sent-proposals.ts";
 
 /** Large requests queue in their own lane, so that they don't block small ones. */
 export function isLarge({ length }: Uint8Array): boolean {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ProposalIds } from "./proposal-ids.js";
+import { ProposalIds } from "./proposal-ids.ts";
 
 const NOW_MS = 1_700_000_000_000;
 

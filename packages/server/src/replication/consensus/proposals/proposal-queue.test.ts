@@ -1,7 +1,7 @@
 import { type ApiError, ProposalField } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { ProposalQueue } from "./proposal-queue.js";
+import { ProposalQueue } from "./proposal-queue.ts";
 
 const REQUESTS = 4;
 const request = Buffer.alloc(1_000);

@@ -1,9 +1,9 @@
 import { type ApiErrorName, apiError, type ProposalField, type ProposalUser } from "@kvorum/api";
 import { type Clock, QueueMeter } from "@kvorum/base";
-import { FairQueue } from "../../../shared/admission/fair-queue.js";
-import { serverLimits } from "../../../shared/limits.js";
-import { isUnwanted, type ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
-import { isLarge } from "./in-flight-proposals.js";
+import { FairQueue } from "../../../shared/admission/fair-queue.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import { isUnwanted, type ProposalOwner } from "../../../state-machine/apply/pending-proposals.ts";
+import { isLarge } from "./in-flight-proposals.ts";
 
 /** A request that is not an entry yet. */
 export interface WaitingRequest {

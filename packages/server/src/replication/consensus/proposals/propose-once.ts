@@ -1,8 +1,8 @@
 import { type ProposalField, type ProposalUser, raftinternalpb } from "@kvorum/api";
-import type { AppliedResponse } from "../../../state-machine/apply/applied-response.js";
-import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.js";
-import type { ProposalIds } from "./proposal-ids.js";
-import type { Proposer } from "./proposer.js";
+import type { AppliedResponse } from "../../../state-machine/apply/applied-response.ts";
+import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.ts";
+import type { ProposalIds } from "./proposal-ids.ts";
+import type { Proposer } from "./proposer.ts";
 
 /**
  * Proposes a request of the member's own. Resolves when it is applied on this member.

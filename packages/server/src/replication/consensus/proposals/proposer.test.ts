@@ -1,10 +1,10 @@
 import { type ApiError, ProposalField } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
-import { serverLimits } from "../../../shared/limits.js";
-import { FakeNode } from "../testing/fake-node.js";
-import { ProposalIds } from "./proposal-ids.js";
-import { Proposer } from "./proposer.js";
+import { serverLimits } from "../../../shared/limits.ts";
+import { FakeNode } from "../testing/fake-node.ts";
+import { ProposalIds } from "./proposal-ids.ts";
+import { Proposer } from "./proposer.ts";
 
 const TIMEOUT_MS = 7_000;
 const REQUEST_BYTES_MAX = 100;

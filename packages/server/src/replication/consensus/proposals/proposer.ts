@@ -10,16 +10,16 @@ import {
 import type { Clock, Term } from "@kvorum/base";
 import { Slab } from "@kvorum/mvcc";
 import type { Entry, RawNode } from "@kvorum/raft";
-import { serverLimits } from "../../../shared/limits.js";
+import { serverLimits } from "../../../shared/limits.ts";
 import {
   isUnwanted,
   PendingProposals,
   type ProposalOwner,
-} from "../../../state-machine/apply/pending-proposals.js";
-import { InFlightProposals, isLarge } from "./in-flight-proposals.js";
-import type { ProposalIds } from "./proposal-ids.js";
-import { ProposalQueue } from "./proposal-queue.js";
-import { type Proposals, SentProposals } from "./sent-proposals.js";
+} from "../../../state-machine/apply/pending-proposals.ts";
+import { InFlightProposals, isLarge } from "./in-flight-proposals.ts";
+import type { ProposalIds } from "./proposal-ids.ts";
+import { ProposalQueue } from "./proposal-queue.ts";
+import { type Proposals, SentProposals } from "./sent-proposals.ts";
 
 export interface ProposerOptions {
   readonly node: RawNode;

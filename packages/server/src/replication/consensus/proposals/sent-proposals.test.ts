@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
-import { type Proposals, SentProposals } from "./sent-proposals.js";
+import { type Proposals, SentProposals } from "./sent-proposals.ts";
 
 const BYTES = 16_000;
 

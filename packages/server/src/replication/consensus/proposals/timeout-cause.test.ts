@@ -1,7 +1,7 @@
 import type { MemberId } from "@kvorum/base";
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { TimeoutCause } from "./timeout-cause.js";
+import { TimeoutCause } from "./timeout-cause.ts";
 
 const ELECTION_TIMEOUT_MS = 1_000;
 

@@ -1,12 +1,12 @@
 // What a member does between its first entries and serving, if it has a note of a join.
 import { ApiError } from "@kvorum/api";
 import { pause } from "@kvorum/base";
-import type { Cluster } from "../../../shared/cluster/cluster.js";
-import type { Consensus } from "../../consensus/consensus.js";
-import type { ReplicationOptions } from "../../replication-options.js";
-import { callerFor } from "../conf-changes.js";
-import type { Membership } from "../membership.js";
-import { joinTiming, WaitLog } from "./waiting.js";
+import type { Cluster } from "../../../shared/cluster/cluster.ts";
+import type { Consensus } from "../../consensus/consensus.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
+import { callerFor } from "../conf-changes.ts";
+import type { Membership } from "../membership.ts";
+import { joinTiming, WaitLog } from "./waiting.ts";
 
 export interface JoinParts {
   readonly member: Pick<ReplicationOptions, "clock" | "logger" | "electionTimeoutMs">;

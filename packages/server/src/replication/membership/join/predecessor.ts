@@ -7,7 +7,7 @@
 //   "NAME"             some          has run; if it is a learner, it stays one
 import type { joinpb } from "@kvorum/api";
 import { goQuote, hexId } from "@kvorum/base";
-import { type ClusterMember, hasPublished } from "../../../shared/cluster/cluster-member.js";
+import { type ClusterMember, hasPublished } from "../../../shared/cluster/cluster-member.ts";
 
 const STAYS_LEARNER = " (learner)";
 

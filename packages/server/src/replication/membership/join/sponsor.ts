@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
 import { ApiError, etcdserverpb, type joinpb, type raftinternalpb } from "@kvorum/api";
 import { hexId, type MemberId, rethrowInvariant } from "@kvorum/base";
-import type { Cluster } from "../../../shared/cluster/cluster.js";
-import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
-import type { OpenedStore } from "../../../state-machine/store/open-store.js";
-import type { Consensus } from "../../consensus/consensus.js";
-import type { JoinCaller, PeerSponsor } from "../../peer/peer-host.js";
-import type { ReplicationOptions } from "../../replication-options.js";
-import { callerFor } from "../conf-changes.js";
-import type { Membership } from "../membership.js";
-import { type ClusterHealth, checkAdd, checkRemove } from "../reconfiguration.js";
+import type { Cluster } from "../../../shared/cluster/cluster.ts";
+import type { ClusterMember } from "../../../shared/cluster/cluster-member.ts";
+import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
+import type { Consensus } from "../../consensus/consensus.ts";
+import type { JoinCaller, PeerSponsor } from "../../peer/peer-host.ts";
+import type { ReplicationOptions } from "../../replication-options.ts";
+import { callerFor } from "../conf-changes.ts";
+import type { Membership } from "../membership.ts";
+import { type ClusterHealth, checkAdd, checkRemove } from "../reconfiguration.ts";
 import {
   admittedName,
   describe,
@@ -17,8 +17,8 @@ import {
   hasNeverRun,
   staysLearner,
   suspectUrls,
-} from "./predecessor.js";
-import { joinTiming } from "./waiting.js";
+} from "./predecessor.ts";
+import { joinTiming } from "./waiting.ts";
 
 export interface SponsorOptions {
   readonly member: ReplicationOptions;

@@ -1,8 +1,8 @@
 // How long the steps of a join wait, and how they tell the operator of it.
 import type { Clock } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { requestTimeoutMsOf } from "../../../shared/timing.js";
-import { peerLimits } from "../../peer/limits.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { requestTimeoutMsOf } from "../../../shared/timing.ts";
+import { peerLimits } from "../../peer/limits.ts";
 
 type Timing = Parameters<typeof requestTimeoutMsOf>[0];
 

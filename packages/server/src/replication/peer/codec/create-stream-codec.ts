@@ -1,8 +1,8 @@
 import type { MemberId } from "@kvorum/base";
-import type { EntriesEncoder } from "./entries-encoder.js";
-import { MessageStreamDecoder, MessageStreamEncoder } from "./message-stream-codec.js";
-import { MsgAppDecoder, MsgAppEncoder } from "./msgapp-codec.js";
-import type { StreamDecoder, StreamEncoder, StreamKind } from "./stream-codec.js";
+import type { EntriesEncoder } from "./entries-encoder.ts";
+import { MessageStreamDecoder, MessageStreamEncoder } from "./message-stream-codec.ts";
+import { MsgAppDecoder, MsgAppEncoder } from "./msgapp-codec.ts";
+import type { StreamDecoder, StreamEncoder, StreamKind } from "./stream-codec.ts";
 
 /** @param entries shared by the streams of one member, which send the same entries */
 export function createStreamEncoder(kind: StreamKind, entries: EntriesEncoder): StreamEncoder {

@@ -1,7 +1,7 @@
 import { type Entry, entryBytes } from "@kvorum/raft";
-import { peerLimits } from "../limits.js";
-import { encodeEntry, encodeEntryHead } from "./message-codec.js";
-import { writeLength } from "./message-stream-codec.js";
+import { peerLimits } from "../limits.ts";
+import { encodeEntry, encodeEntryHead } from "./message-codec.ts";
+import { writeLength } from "./message-stream-codec.ts";
 
 /**
  * Encodes the entries of an append, each prefixed with its length. A leader sends the same ones to

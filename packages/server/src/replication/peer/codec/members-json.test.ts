@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseMembers } from "./members-json.js";
+import { parseMembers } from "./members-json.ts";
 
 test.each(['"x"', '""', '"-1"', '"0x10"', "18446744073709551616"])("the id %s is refused", (id) => {
   expect(() => parseMembers(`[{"id":${id}}]`)).toThrow("a member without an id");

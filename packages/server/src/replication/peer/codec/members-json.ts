@@ -1,5 +1,5 @@
-import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.js";
-import { PeerError } from "../peer-error.js";
+import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.ts";
+import { PeerError } from "../peer-error.ts";
 
 /** A member list as Go's encoder writes it: with a newline, and careful about HTML. */
 export function membersToJson(members: readonly ClusterMember[]): string {

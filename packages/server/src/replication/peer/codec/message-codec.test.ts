@@ -2,9 +2,9 @@ import { raftpb, WireError, WireReader } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
 import { entryBytes, type Message, MessageType } from "@kvorum/raft";
 import { describe, expect, it } from "vitest";
-import { decodeEntry } from "../../../data-dir/decode-entry.js";
-import { messageOf, randomEntry, randomMessage, takeSeed } from "../testing/messages.js";
-import { decodeMessage, encodeEntry, messageToBytes } from "./message-codec.js";
+import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { messageOf, randomEntry, randomMessage, takeSeed } from "../testing/messages.ts";
+import { decodeMessage, encodeEntry, messageToBytes } from "./message-codec.ts";
 
 const MESSAGES = 500;
 

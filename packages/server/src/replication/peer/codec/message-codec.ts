@@ -1,8 +1,8 @@
 import { decodeMessage as decodeGenerated, raftpb, WireReader } from "@kvorum/api";
 import { type MemberId, varintSize, varintSize64, writeVarint, writeVarint64 } from "@kvorum/base";
 import { type Entry, entryBytes, type Message, MessageType, type Snapshot } from "@kvorum/raft";
-import { decodeEntry } from "../../../data-dir/decode-entry.js";
-import { PeerError } from "../peer-error.js";
+import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { PeerError } from "../peer-error.ts";
 
 /**
  * raftpb.Message and raftpb.Entry, by hand, because every replicated entry passes here. Written in

@@ -1,9 +1,9 @@
 import { type Message, MessageType } from "@kvorum/raft";
-import { peerLimits } from "../limits.js";
-import { PeerError } from "../peer-error.js";
-import { ByteQueue } from "./byte-queue.js";
-import { decodeMessage, encodeMessage, sizeMessage } from "./message-codec.js";
-import type { StreamDecoder, StreamEncoder } from "./stream-codec.js";
+import { peerLimits } from "../limits.ts";
+import { PeerError } from "../peer-error.ts";
+import { ByteQueue } from "./byte-queue.ts";
+import { decodeMessage, encodeMessage, sizeMessage } from "./message-codec.ts";
+import type { StreamDecoder, StreamEncoder } from "./stream-codec.ts";
 
 /**
  * The message stream: every message is prefixed with its length.

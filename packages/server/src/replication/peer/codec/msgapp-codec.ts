@@ -1,14 +1,14 @@
 import { WireReader } from "@kvorum/api";
 import type { LogIndex, MemberId, Term } from "@kvorum/base";
 import { type Entry, type Message, MessageType } from "@kvorum/raft";
-import { decodeEntry } from "../../../data-dir/decode-entry.js";
-import { peerLimits } from "../limits.js";
-import { PeerError } from "../peer-error.js";
-import { ByteQueue } from "./byte-queue.js";
-import type { EntriesEncoder } from "./entries-encoder.js";
-import { decodeMessage, encodeMessage, sizeMessage } from "./message-codec.js";
-import { takeLength, writeLength } from "./message-stream-codec.js";
-import type { StreamDecoder, StreamEncoder } from "./stream-codec.js";
+import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { peerLimits } from "../limits.ts";
+import { PeerError } from "../peer-error.ts";
+import { ByteQueue } from "./byte-queue.ts";
+import type { EntriesEncoder } from "./entries-encoder.ts";
+import { decodeMessage, encodeMessage, sizeMessage } from "./message-codec.ts";
+import { takeLength, writeLength } from "./message-stream-codec.ts";
+import type { StreamDecoder, StreamEncoder } from "./stream-codec.ts";
 
 const LINK_HEARTBEAT = 0;
 const APP_ENTRIES = 1;

@@ -10,9 +10,9 @@ import {
   encodeHistory,
   type History,
   requireShort,
-} from "../../../data-dir/history/history.js";
-import { parseHexId } from "../http/peer-headers.js";
-import { PeerError } from "../peer-error.js";
+} from "../../../data-dir/history/history.ts";
+import { parseHexId } from "../http/peer-headers.ts";
+import { PeerError } from "../peer-error.ts";
 
 export const REPAIR_PATH = "/members/repair";
 export const REPAIR_STORE_PATH = "/members/repair/store";

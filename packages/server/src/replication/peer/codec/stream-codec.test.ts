@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import { describe, expect, it } from "vitest";
-import { appendOf, messageOf, randomMessage, takeSeed } from "../testing/messages.js";
-import { createStreamDecoder, createStreamEncoder } from "./create-stream-codec.js";
-import { EntriesEncoder } from "./entries-encoder.js";
-import type { StreamKind } from "./stream-codec.js";
+import { appendOf, messageOf, randomMessage, takeSeed } from "../testing/messages.ts";
+import { createStreamDecoder, createStreamEncoder } from "./create-stream-codec.ts";
+import { EntriesEncoder } from "./entries-encoder.ts";
+import type { StreamKind } from "./stream-codec.ts";
 
 const ENDS = { local: 2n, remote: 1n };
 

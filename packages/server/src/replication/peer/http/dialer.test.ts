@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { Socket } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Dialer } from "./dialer.js";
+import { Dialer } from "./dialer.ts";
 
 test("dials of a name that is slow to resolve make one lookup at a time", async () => {
   const lookup = vi.spyOn(dns, "lookup").mockImplementation(() => {});

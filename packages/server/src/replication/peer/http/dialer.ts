@@ -9,9 +9,9 @@ import type { Socket, TcpSocketConnectOpts } from "node:net";
 import type { ConnectionOptions, SecureContext, TLSSocket } from "node:tls";
 import { type Clock, systemCode } from "@kvorum/base";
 import { explainUntrusted, limitDial, sharedLookup, systemTrustContext } from "@kvorum/base/node";
-import type { DialTls } from "../../../shared/tls/dial-tls.js";
-import { peerLimits } from "../limits.js";
-import { PeerError } from "../peer-error.js";
+import type { DialTls } from "../../../shared/tls/dial-tls.ts";
+import { peerLimits } from "../limits.ts";
+import { PeerError } from "../peer-error.ts";
 
 const REFUSAL_HINT =
   "the peer may have refused this member's certificate: " +

@@ -6,9 +6,9 @@ import { Readable } from "node:stream";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { SERVER_TLS, testAuthority } from "../../../shared/tls/testing/test-tls.js";
-import { Dialer, KeptConnections } from "./dialer.js";
-import { callPeer, toPeerError } from "./http-call.js";
+import { SERVER_TLS, testAuthority } from "../../../shared/tls/testing/test-tls.ts";
+import { Dialer, KeptConnections } from "./dialer.ts";
+import { callPeer, toPeerError } from "./http-call.ts";
 
 /**
  * Whether a request is destroyed whose response comes before it has finished, as may happen over

@@ -1,7 +1,7 @@
 import type { ClientRequest, IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { type Clock, GatheredBytes, messageOf, startLivenessTimer } from "@kvorum/base";
-import { PeerError } from "../peer-error.js";
-import type { Dialer, DialRequest } from "./dialer.js";
+import { PeerError } from "../peer-error.ts";
+import type { Dialer, DialRequest } from "./dialer.ts";
 
 export interface HttpCall extends DialRequest {
   readonly body: Uint8Array | undefined;

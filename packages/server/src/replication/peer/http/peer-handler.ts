@@ -1,11 +1,11 @@
 import type { RequestListener } from "node:http";
-import { respondNotFound } from "../../../shared/http/respond.js";
-import { SNAPSHOT_PATHS } from "../snapshot/snapshot-form.js";
-import type { Exchange, HandlerParts } from "./handlers/exchange.js";
-import { serveMessage } from "./handlers/message-handler.js";
-import { serveQuery } from "./handlers/query-handlers.js";
-import { serveSnapshot } from "./handlers/snapshot-handler.js";
-import { serveStream } from "./handlers/stream-handler.js";
+import { respondNotFound } from "../../../shared/http/respond.ts";
+import { SNAPSHOT_PATHS } from "../snapshot/snapshot-form.ts";
+import type { Exchange, HandlerParts } from "./handlers/exchange.ts";
+import { serveMessage } from "./handlers/message-handler.ts";
+import { serveQuery } from "./handlers/query-handlers.ts";
+import { serveSnapshot } from "./handlers/snapshot-handler.ts";
+import { serveStream } from "./handlers/stream-handler.ts";
 
 /** Everything that the peer port serves. Source: etcd's newPeerHandler and rafthttp's Handler. */
 export function createPeerHandler(parts: HandlerParts): RequestListener {

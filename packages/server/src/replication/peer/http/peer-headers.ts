@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { type ClusterId, hexId, type MemberId } from "@kvorum/base";
-import { etcdVersion } from "../../../shared/config/version.js";
-import { HISTORY_MISMATCH } from "../history-gate.js";
-import { formHeaders, type TakenForms } from "../snapshot/snapshot-form.js";
+import { etcdVersion } from "../../../shared/config/version.ts";
+import { HISTORY_MISMATCH } from "../history-gate.ts";
+import { formHeaders, type TakenForms } from "../snapshot/snapshot-form.ts";
 
 /** Oldest cluster version this member can work in. Source: etcd version.MinClusterVersion */
 const minClusterVersion = "3.0.0";

@@ -1,11 +1,11 @@
 import type { Clock, MemberId } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { HISTORY_HEADER, type HistoryGate } from "../history-gate.js";
-import type { PeerCells } from "../peer-metrics.js";
-import type { PeerStatus } from "../peer-status.js";
-import type { Dialer } from "./dialer.js";
-import { type LocalIdentity, requestHeaders } from "./peer-headers.js";
-import type { UrlPicker } from "./url-picker.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { HISTORY_HEADER, type HistoryGate } from "../history-gate.ts";
+import type { PeerCells } from "../peer-metrics.ts";
+import type { PeerStatus } from "../peer-status.ts";
+import type { Dialer } from "./dialer.ts";
+import { type LocalIdentity, requestHeaders } from "./peer-headers.ts";
+import type { UrlPicker } from "./url-picker.ts";
 
 /**
  * What every request to one peer needs: its identity, how to reach it, and where to record its

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { StartingHandler } from "./starting-handler.js";
+import { StartingHandler } from "./starting-handler.ts";
 
 test("a hash is refused until the member has started, and other requests wait for it", async () => {
   const starting = new StartingHandler();

@@ -1,9 +1,9 @@
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
-import { respondError } from "../../../shared/http/respond.js";
-import { serverLimits } from "../../../shared/limits.js";
-import { BEING_REPAIRED, REPAIR_PATH, REPAIR_STORE_PATH } from "../codec/repair-codec.js";
-import { type EmptyMember, serveWhileEmpty } from "./handlers/join-handlers.js";
-import { type DonationInbox, serveDonation } from "./handlers/repair-handlers.js";
+import { respondError } from "../../../shared/http/respond.ts";
+import { serverLimits } from "../../../shared/limits.ts";
+import { BEING_REPAIRED, REPAIR_PATH, REPAIR_STORE_PATH } from "../codec/repair-codec.ts";
+import { type EmptyMember, serveWhileEmpty } from "./handlers/join-handlers.ts";
+import { type DonationInbox, serveDonation } from "./handlers/repair-handlers.ts";
 
 /**
  * Serves the peer port while the member starts. Requests for a hash or a store are refused at once,

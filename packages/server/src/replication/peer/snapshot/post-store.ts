@@ -1,18 +1,18 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { type Clock, startLivenessTimer, type Timer } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { frameMessage } from "../codec/message-stream-codec.js";
-import { type DialRequest, KeptConnections } from "../http/dialer.js";
+import { frameMessage } from "../codec/message-stream-codec.ts";
+import { type DialRequest, KeptConnections } from "../http/dialer.ts";
 import {
   callPeer,
   type PeerResponse,
   readBody,
   responseOf,
   toPeerError,
-} from "../http/http-call.js";
-import type { PeerRoute } from "../http/peer-route.js";
-import { peerLimits } from "../limits.js";
-import { PeerError } from "../peer-error.js";
+} from "../http/http-call.ts";
+import type { PeerRoute } from "../http/peer-route.ts";
+import { peerLimits } from "../limits.ts";
+import { PeerError } from "../peer-error.ts";
 
 export interface StoreChunks {
   readonly chunks: AsyncIterable<Buffer>;

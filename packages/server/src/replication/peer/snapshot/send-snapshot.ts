@@ -1,11 +1,11 @@
 import { hexId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { type PeerRoute, routeHeaders } from "../http/peer-route.js";
-import { PeerError } from "../peer-error.js";
-import type { PeerHost } from "../peer-host.js";
-import { logRefusal, refusalOf } from "../pipeline.js";
-import { postStore, type StoreChunks } from "./post-store.js";
-import { SNAPSHOT_PATHS, type SnapshotForm } from "./snapshot-form.js";
+import { type PeerRoute, routeHeaders } from "../http/peer-route.ts";
+import { PeerError } from "../peer-error.ts";
+import type { PeerHost } from "../peer-host.ts";
+import { logRefusal, refusalOf } from "../pipeline.ts";
+import { postStore, type StoreChunks } from "./post-store.ts";
+import { SNAPSHOT_PATHS, type SnapshotForm } from "./snapshot-form.ts";
 
 /** A store to send. */
 export interface SnapshotContent extends StoreChunks {

@@ -4,11 +4,11 @@ import { createServer as createHttpServer } from "node:http";
 import { type AddressInfo, createServer, type Server, Socket } from "node:net";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { peerLimits } from "../limits.js";
-import { messageOf } from "../testing/messages.js";
-import { TestCluster, type TestMember } from "../testing/test-cluster.js";
-import type { SnapshotContent } from "./send-snapshot.js";
-import { readableSize } from "./send-snapshot.js";
+import { peerLimits } from "../limits.ts";
+import { messageOf } from "../testing/messages.ts";
+import { TestCluster, type TestMember } from "../testing/test-cluster.ts";
+import type { SnapshotContent } from "./send-snapshot.ts";
+import { readableSize } from "./send-snapshot.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 const TOTAL_BYTES = 50 * 1024 * 1024;

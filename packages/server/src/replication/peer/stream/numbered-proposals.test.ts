@@ -1,12 +1,12 @@
 import { createPrng } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
 import { expect, onTestFinished, test } from "vitest";
-import { messageToBytes } from "../codec/message-codec.js";
-import { requestHeaders } from "../http/peer-headers.js";
-import { peerLimits } from "../limits.js";
-import { messageOf, takeSeed } from "../testing/messages.js";
-import { areConnected, TEST_CLUSTER_ID, TestCluster } from "../testing/test-cluster.js";
-import { NumberedProposals, ProposalReceipts } from "./numbered-proposals.js";
+import { messageToBytes } from "../codec/message-codec.ts";
+import { requestHeaders } from "../http/peer-headers.ts";
+import { peerLimits } from "../limits.ts";
+import { messageOf, takeSeed } from "../testing/messages.ts";
+import { areConnected, TEST_CLUSTER_ID, TestCluster } from "../testing/test-cluster.ts";
+import { NumberedProposals, ProposalReceipts } from "./numbered-proposals.ts";
 
 const proposalOf = (...texts: string[]) =>
   messageOf({

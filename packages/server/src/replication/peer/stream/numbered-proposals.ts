@@ -4,8 +4,8 @@
 import { randomUUID } from "node:crypto";
 import { Fifo } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
-import { peerLimits } from "../limits.js";
-import type { PeerHost } from "../peer-host.js";
+import { peerLimits } from "../limits.ts";
+import type { PeerHost } from "../peer-host.ts";
 
 /** On a request for a stream: "<receiver> <highest number>". etcd and older releases ignore it. */
 export const RECEIPT_HEADER = "x-kvorum-proposals";

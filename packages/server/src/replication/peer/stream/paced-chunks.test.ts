@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { Writable } from "node:stream";
 import { expect, test } from "vitest";
-import { peerLimits } from "../limits.js";
-import { type Chunk, PacedChunks, writeChunk } from "./paced-chunks.js";
+import { peerLimits } from "../limits.ts";
+import { type Chunk, PacedChunks, writeChunk } from "./paced-chunks.ts";
 
 test("a slow socket tells of its progress piece by piece, and gets all in order", async () => {
   const writes: Buffer[] = [];

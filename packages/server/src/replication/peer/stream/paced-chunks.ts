@@ -1,5 +1,5 @@
 import type { Writable } from "node:stream";
-import { peerLimits } from "../limits.js";
+import { peerLimits } from "../limits.ts";
 
 const CRLF = Buffer.from("\r\n");
 

@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
-import { TestCluster } from "../testing/test-cluster.js";
+import { TestCluster } from "../testing/test-cluster.ts";
 
 const cluster = new TestCluster();
 afterEach(() => cluster.stop());

@@ -1,21 +1,21 @@
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { hexId, type MemberId, messageOf, type Timer } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { createStreamDecoder } from "../codec/create-stream-codec.js";
-import { STREAM_NAMES, type StreamKind } from "../codec/stream-codec.js";
-import { HISTORY_HEADER, HISTORY_MISMATCH } from "../history-gate.js";
-import { readBody } from "../http/http-call.js";
+import { createStreamDecoder } from "../codec/create-stream-codec.ts";
+import { STREAM_NAMES, type StreamKind } from "../codec/stream-codec.ts";
+import { HISTORY_HEADER, HISTORY_MISMATCH } from "../history-gate.ts";
+import { readBody } from "../http/http-call.ts";
 import {
   hasKnownStreams,
   headerOf,
   type LocalIdentity,
   preconditionText,
-} from "../http/peer-headers.js";
-import { type PeerRoute, routeHeaders } from "../http/peer-route.js";
-import { peerLimits } from "../limits.js";
-import { PeerError } from "../peer-error.js";
-import { type ProposalReceipts, RECEIPT_HEADER } from "./numbered-proposals.js";
-import type { StreamTimeouts } from "./stream-timeouts.js";
+} from "../http/peer-headers.ts";
+import { type PeerRoute, routeHeaders } from "../http/peer-route.ts";
+import { peerLimits } from "../limits.ts";
+import { PeerError } from "../peer-error.ts";
+import { type ProposalReceipts, RECEIPT_HEADER } from "./numbered-proposals.ts";
+import type { StreamTimeouts } from "./stream-timeouts.ts";
 
 export interface StreamReaderOptions extends PeerRoute {
   readonly kind: StreamKind;

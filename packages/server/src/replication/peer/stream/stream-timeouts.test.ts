@@ -2,9 +2,9 @@ import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { createServer, type Server, type Socket } from "node:net";
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { peerLimits } from "../limits.js";
-import { TestCluster } from "../testing/test-cluster.js";
-import { defaultStreamTimeouts } from "./stream-timeouts.js";
+import { peerLimits } from "../limits.ts";
+import { TestCluster } from "../testing/test-cluster.ts";
+import { defaultStreamTimeouts } from "./stream-timeouts.ts";
 
 const cluster = new TestCluster();
 let server: Server | undefined;

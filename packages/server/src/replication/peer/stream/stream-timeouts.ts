@@ -1,4 +1,4 @@
-import { peerLimits } from "../limits.js";
+import { peerLimits } from "../limits.ts";
 
 /**
  * How long a stream between members may stall (--raft-read-timeout, --raft-write-timeout). All

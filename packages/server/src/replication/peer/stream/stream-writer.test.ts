@@ -2,11 +2,11 @@ import type { ServerResponse } from "node:http";
 import { Writable } from "node:stream";
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { EntriesEncoder } from "../codec/entries-encoder.js";
-import { appendOf } from "../testing/messages.js";
-import { defaultStreamTimeouts } from "./stream-timeouts.js";
-import { StreamWriter, type StreamWriterOptions } from "./stream-writer.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { EntriesEncoder } from "../codec/entries-encoder.ts";
+import { appendOf } from "../testing/messages.ts";
+import { defaultStreamTimeouts } from "./stream-timeouts.ts";
+import { StreamWriter, type StreamWriterOptions } from "./stream-writer.ts";
 
 test.each([
   { bytesPerMs: 2_000, isKept: true },

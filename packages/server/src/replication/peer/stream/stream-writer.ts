@@ -2,15 +2,15 @@ import type { ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { type Clock, hexId, type MemberId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { createStreamEncoder } from "../codec/create-stream-codec.js";
-import type { EntriesEncoder } from "../codec/entries-encoder.js";
-import { STREAM_NAMES, type StreamEncoder, type StreamKind } from "../codec/stream-codec.js";
-import { peerLimits } from "../limits.js";
-import type { PeerCells } from "../peer-metrics.js";
-import type { PeerStatus } from "../peer-status.js";
-import { PacedChunks } from "./paced-chunks.js";
-import type { StreamTimeouts } from "./stream-timeouts.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { createStreamEncoder } from "../codec/create-stream-codec.ts";
+import type { EntriesEncoder } from "../codec/entries-encoder.ts";
+import { STREAM_NAMES, type StreamEncoder, type StreamKind } from "../codec/stream-codec.ts";
+import { peerLimits } from "../limits.ts";
+import type { PeerCells } from "../peer-metrics.ts";
+import type { PeerStatus } from "../peer-status.ts";
+import { PacedChunks } from "./paced-chunks.ts";
+import type { StreamTimeouts } from "./stream-timeouts.ts";
 
 export interface StreamWriterOptions {
   readonly kind: StreamKind;

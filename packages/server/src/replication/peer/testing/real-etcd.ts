@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { reserveUrl } from "@kvorum/base/testing";
-import { ask } from "./ask.js";
+import { ask } from "./ask.ts";
 
 /** A cluster of one real member, in a process of its own, until `stop`. */
 export class RealEtcd {

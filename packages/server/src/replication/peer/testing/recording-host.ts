@@ -1,8 +1,8 @@
 import type { MemberId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import type { ArrivingStore } from "../../../data-dir/snapshot/send-store.js";
-import type { ClusterMember } from "../../../shared/cluster/cluster-member.js";
-import type { PeerHost } from "../peer-host.js";
+import type { ArrivingStore } from "../../../data-dir/snapshot/send-store.ts";
+import type { ClusterMember } from "../../../shared/cluster/cluster-member.ts";
+import type { PeerHost } from "../peer-host.ts";
 
 /** A host that writes down what happens to it, and responds to questions from its fields. */
 export class RecordingHost implements PeerHost {

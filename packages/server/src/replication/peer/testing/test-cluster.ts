@@ -1,13 +1,13 @@
 import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { reservePort } from "@kvorum/base/testing";
-import { PeerListener } from "../../../process/listen/peer-listener.js";
-import { testPort } from "../../../process/listen/testing/test-port.js";
-import type { LogFields, Logger } from "../../../shared/observe/logger.js";
-import type { DialTls } from "../../../shared/tls/dial-tls.js";
-import type { ServerTls } from "../../../shared/tls/server-tls.js";
-import { PeerTransport, type PeerTransportOptions } from "../peer-transport.js";
-import { RecordingHost } from "./recording-host.js";
+import { PeerListener } from "../../../process/listen/peer-listener.ts";
+import { testPort } from "../../../process/listen/testing/test-port.ts";
+import type { LogFields, Logger } from "../../../shared/observe/logger.ts";
+import type { DialTls } from "../../../shared/tls/dial-tls.ts";
+import type { ServerTls } from "../../../shared/tls/server-tls.ts";
+import { PeerTransport, type PeerTransportOptions } from "../peer-transport.ts";
+import { RecordingHost } from "./recording-host.ts";
 
 export interface LogLine {
   readonly message: string;

@@ -2,9 +2,9 @@
  * The flags of etcd 3.4 to 3.6 that 3.7 removed, and what replaces each. Source: etcdmain/config.go
  * and embed/config.go of those releases.
  */
-import type { GateName } from "../feature-gates.js";
-import type { FlagValueResult } from "../flag-value.js";
-import { type Flag, type FlagName, flagNamed } from "../flags.js";
+import type { GateName } from "../feature-gates.ts";
+import type { FlagValueResult } from "../flag-value.ts";
+import { type Flag, type FlagName, flagNamed } from "../flags.ts";
 
 export type Successor =
   | { readonly kind: "flag"; readonly name: FlagName }

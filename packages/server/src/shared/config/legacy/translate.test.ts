@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { type ParseInput, parseConfig } from "../parse-config.js";
-import { environmentName } from "../sources/environment.js";
-import { translatedFlags } from "./legacy-flags.js";
+import { type ParseInput, parseConfig } from "../parse-config.ts";
+import { environmentName } from "../sources/environment.ts";
+import { translatedFlags } from "./legacy-flags.ts";
 
 function parse(argv: readonly string[], rest: Partial<ParseInput> = {}) {
   return parseConfig({ argv, env: {}, readFile: () => Buffer.alloc(0), ...rest });

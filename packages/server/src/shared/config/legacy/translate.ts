@@ -1,14 +1,14 @@
 import { goQuote } from "@kvorum/base";
-import { type FlagValue, type FlagValues, parseFlagValue } from "../flag-value.js";
-import type { Notice } from "../notice.js";
-import { type Environment, environmentName } from "../sources/environment.js";
-import { ignoredInput } from "../sources/ignored-input.js";
+import { type FlagValue, type FlagValues, parseFlagValue } from "../flag-value.ts";
+import type { Notice } from "../notice.ts";
+import { type Environment, environmentName } from "../sources/environment.ts";
+import { ignoredInput } from "../sources/ignored-input.ts";
 import {
   type LegacySetting,
   legacyFlags,
   type Successor,
   translatedFlags,
-} from "./legacy-flags.js";
+} from "./legacy-flags.ts";
 
 /** Why these values can't start a member; undefined if they can. */
 export type FindProblem = (values: FlagValues) => string | undefined;

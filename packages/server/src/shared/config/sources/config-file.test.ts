@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type ParseResult, parseConfig } from "../parse-config.js";
+import { type ParseResult, parseConfig } from "../parse-config.ts";
 
 function parse(
   text: string | Buffer,

@@ -1,9 +1,9 @@
 import { createRequire } from "node:module";
 import { decodeText, goQuote } from "@kvorum/base";
-import { type FlagValue, FlagValues, isIntegerType, parseFlagValue } from "../flag-value.js";
-import { type Flag, type FlagName, flags } from "../flags.js";
-import { type LegacySetting, translatedFlags } from "../legacy/legacy-flags.js";
-import { type UnknownKey, type UnreadValue, unreadValues } from "./unread-values.js";
+import { type FlagValue, FlagValues, isIntegerType, parseFlagValue } from "../flag-value.ts";
+import { type Flag, type FlagName, flags } from "../flags.ts";
+import { type LegacySetting, translatedFlags } from "../legacy/legacy-flags.ts";
+import { type UnknownKey, type UnreadValue, unreadValues } from "./unread-values.ts";
 
 export type ConfigFileResult =
   | {

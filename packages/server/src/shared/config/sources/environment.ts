@@ -1,9 +1,9 @@
 import { goQuote } from "@kvorum/base";
-import { type FlagValues, parseFlagValue } from "../flag-value.js";
-import { type Flag, type FlagName, findFlag, flagNamed, flags } from "../flags.js";
-import { shownValue } from "../hide-secrets.js";
-import type { Notice } from "../notice.js";
-import { ignoredInput } from "./ignored-input.js";
+import { type FlagValues, parseFlagValue } from "../flag-value.ts";
+import { type Flag, type FlagName, findFlag, flagNamed, flags } from "../flags.ts";
+import { shownValue } from "../hide-secrets.ts";
+import type { Notice } from "../notice.ts";
+import { ignoredInput } from "./ignored-input.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,7 +1,7 @@
-import type { FlagValues } from "../flag-value.js";
-import { flags } from "../flags.js";
-import { configLimits } from "../limits.js";
-import type { Notice } from "../notice.js";
+import type { FlagValues } from "../flag-value.ts";
+import { flags } from "../flags.ts";
+import { configLimits } from "../limits.ts";
+import type { Notice } from "../notice.ts";
 
 /** A warning that something the user wrote does not do what it says. */
 export function ignoredInput(message: string, fields: Readonly<Record<string, unknown>>): Notice {

@@ -3,11 +3,11 @@
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { editsBetween, lettersOf, namesProtection } from "@kvorum/base";
-import { dataDirOf, FlagValues, parseFlagValue } from "../flag-value.js";
-import { type Flag, type FlagName, flagNamed, flags } from "../flags.js";
-import { type ListenUrl, usesTls } from "../listen-url.js";
-import { type Environment, environmentNames } from "./environment.js";
-import type { UnreadValue } from "./unread-values.js";
+import { dataDirOf, FlagValues, parseFlagValue } from "../flag-value.ts";
+import { type Flag, type FlagName, flagNamed, flags } from "../flags.ts";
+import { type ListenUrl, usesTls } from "../listen-url.ts";
+import { type Environment, environmentNames } from "./environment.ts";
+import type { UnreadValue } from "./unread-values.ts";
 
 /** Where the user may have written something that is not read. */
 export interface Written {

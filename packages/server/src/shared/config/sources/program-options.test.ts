@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type ProgramOptions, readProgramOptions } from "./program-options.js";
+import { type ProgramOptions, readProgramOptions } from "./program-options.ts";
 
 const configOf = (flags: ProgramOptions["flags"] = {}) => readProgramOptions({ flags }).config;
 

@@ -1,11 +1,11 @@
 import { warnOfMisuse } from "@kvorum/base/node";
-import type { Config } from "../config.js";
-import { type FlagValueResult, FlagValues, parseFlagValue } from "../flag-value.js";
-import { type Flag, type FlagName, type FlagType, findFlag, flagNamed } from "../flags.js";
-import { shownValue } from "../hide-secrets.js";
-import { settleConfig } from "../settle-config.js";
-import { usesDiscovery } from "../settle-urls.js";
-import { meantFlag } from "./scan-arguments.js";
+import type { Config } from "../config.ts";
+import { type FlagValueResult, FlagValues, parseFlagValue } from "../flag-value.ts";
+import { type Flag, type FlagName, type FlagType, findFlag, flagNamed } from "../flags.ts";
+import { shownValue } from "../hide-secrets.ts";
+import { settleConfig } from "../settle-config.ts";
+import { usesDiscovery } from "../settle-urls.ts";
+import { meantFlag } from "./scan-arguments.ts";
 
 /** `200`, `true`, `["a", "b"]`, or the text that the command line takes, such as "1m30s". */
 export type FlagSetting = string | number | boolean | readonly string[];

@@ -1,7 +1,7 @@
 import { goQuote, withPlainDashes } from "@kvorum/base";
-import { FlagValues, parseFlagValue } from "../flag-value.js";
-import { type Flag, findFlag } from "../flags.js";
-import { findLegacyFlag, type LegacySetting } from "../legacy/legacy-flags.js";
+import { FlagValues, parseFlagValue } from "../flag-value.ts";
+import { type Flag, findFlag } from "../flags.ts";
+import { findLegacyFlag, type LegacySetting } from "../legacy/legacy-flags.ts";
 
 export type ScanResult =
   | {

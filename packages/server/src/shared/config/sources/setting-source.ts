@@ -1,5 +1,5 @@
 import { shellWord } from "@kvorum/base";
-import type { FlagName } from "../flags.js";
+import type { FlagName } from "../flags.ts";
 
 /** Where the user sets a flag's value. */
 export type SettingSource =

@@ -1,4 +1,4 @@
-import type { LogFields, Logger } from "../logger.js";
+import type { LogFields, Logger } from "../logger.ts";
 
 /** A log that hands its lines to a test. */
 export function recordingLogger(

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import type { TlsConfig } from "../../config/config.js";
+import type { TlsConfig } from "../../config/config.ts";
 
 /** The path of a file in `testdata`, whose README says who is in it and who vouches for whom. */
 export function tlsFile(name: string): string {

@@ -1,10 +1,10 @@
 import { apiError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
-import type { AuthInfo } from "../auth-info.js";
-import { authLimits } from "../limits.js";
-import type { JwtOptions } from "./jwt-options.js";
-import type { IssuedToken, Tokens } from "./tokens.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import type { AuthInfo } from "../auth-info.ts";
+import { authLimits } from "../limits.ts";
+import type { JwtOptions } from "./jwt-options.ts";
+import type { IssuedToken, Tokens } from "./tokens.ts";
 
 interface Verified {
   readonly info: AuthInfo;

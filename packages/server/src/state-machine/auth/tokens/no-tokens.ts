@@ -1,6 +1,6 @@
 import { apiError } from "@kvorum/api";
-import type { AuthInfo } from "../auth-info.js";
-import type { Tokens } from "./tokens.js";
+import type { AuthInfo } from "../auth-info.ts";
+import type { Tokens } from "./tokens.ts";
 
 /** --auth-token="": nobody can log in. Users are identified by certificates only. */
 export const noTokens: Tokens = {

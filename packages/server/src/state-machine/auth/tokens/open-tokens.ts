@@ -1,11 +1,11 @@
 import type { Clock, LogIndex } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
-import { authLimits } from "../limits.js";
-import { JwtTokens } from "./jwt-tokens.js";
-import { noTokens } from "./no-tokens.js";
-import { SimpleTokens } from "./simple-tokens.js";
-import type { TokenSpec } from "./token-spec.js";
-import type { Tokens } from "./tokens.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
+import { authLimits } from "../limits.ts";
+import { JwtTokens } from "./jwt-tokens.ts";
+import { noTokens } from "./no-tokens.ts";
+import { SimpleTokens } from "./simple-tokens.ts";
+import type { TokenSpec } from "./token-spec.ts";
+import type { Tokens } from "./tokens.ts";
 
 /** The tokens that `--auth-token` asks for. */
 export function openTokens(

@@ -1,7 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { authLimits } from "../limits.js";
-import { SimpleTokens } from "./simple-tokens.js";
+import { authLimits } from "../limits.ts";
+import { SimpleTokens } from "./simple-tokens.ts";
 
 const TTL_MS = 1_000;
 const waiter = { cancelled: false };

@@ -1,8 +1,8 @@
 import { randomInt } from "node:crypto";
 import type { Clock, LogIndex, Timer } from "@kvorum/base";
-import type { AuthInfo } from "../auth-info.js";
-import { authLimits } from "../limits.js";
-import { IDLE, type Tokens, type Waiter } from "./tokens.js";
+import type { AuthInfo } from "../auth-info.ts";
+import { authLimits } from "../limits.ts";
+import { IDLE, type Tokens, type Waiter } from "./tokens.ts";
 
 interface Held {
   readonly username: string;

@@ -1,9 +1,9 @@
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { SimulatedClock } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
-import { recordingLogger } from "../../../shared/observe/testing/recording-logger.js";
-import { JwtTokens } from "./jwt-tokens.js";
-import { readTokenSpec } from "./token-spec.js";
+import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
+import { JwtTokens } from "./jwt-tokens.ts";
+import { readTokenSpec } from "./token-spec.ts";
 
 const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
 const keysOf = {

@@ -1,12 +1,12 @@
 import { decodePem, goQuote, type PemContent, parseGoDuration } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.js";
+import type { Logger } from "../../../shared/observe/logger.ts";
 import {
   isJwtMethod,
   isSecretMethod,
   type JwtOptions,
   keyShortfall,
   readJwtKeys,
-} from "./jwt-options.js";
+} from "./jwt-options.ts";
 
 /** The kind of tokens that a member makes and takes. */
 export type TokenSpec =

@@ -1,4 +1,4 @@
-import type { AuthInfo } from "../auth-info.js";
+import type { AuthInfo } from "../auth-info.ts";
 
 /** The token of a login, or a function that signs it asynchronously. */
 export type IssuedToken = string | (() => Promise<string>);

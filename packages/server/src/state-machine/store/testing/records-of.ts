@@ -1,7 +1,7 @@
 import { mvccpb } from "@kvorum/api";
 import type { View } from "@kvorum/backends";
 import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
-import type { ArrivingStore } from "../../../data-dir/snapshot/send-store.js";
+import type { ArrivingStore } from "../../../data-dir/snapshot/send-store.ts";
 
 /** A view's record stream as it arrives. @param bytesMax it breaks off behind so many */
 export function recordsOf(view: View, bytesMax?: number): ArrivingStore {

@@ -1,9 +1,9 @@
 // The bodies of members' queries and of their responses.
-import { respondError } from "../../../../shared/http/respond.js";
-import { peerLimits } from "../../limits.js";
-import { PeerError } from "../../peer-error.js";
-import { readBody } from "../http-call.js";
-import type { Exchange } from "./exchange.js";
+import { respondError } from "../../../../shared/http/respond.ts";
+import { peerLimits } from "../../limits.ts";
+import { PeerError } from "../../peer-error.ts";
+import { readBody } from "../http-call.ts";
+import type { Exchange } from "./exchange.ts";
 
 /** Undefined if the body can't be read; the request is refused then. */
 export async function readRequest({ request, response }: Exchange): Promise<Buffer | undefined> {

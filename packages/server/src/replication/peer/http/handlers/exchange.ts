@@ -2,12 +2,12 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Coding } from "@kvorum/backends/recordstream";
 import type { Clock, MemberId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import type { Logger } from "../../../../shared/observe/logger.js";
-import type { StreamKind } from "../../codec/stream-codec.js";
-import type { PeerHost } from "../../peer-host.js";
-import type { PeerMetrics } from "../../peer-metrics.js";
-import type { SnapshotForm } from "../../snapshot/snapshot-form.js";
-import type { LocalIdentity } from "../peer-headers.js";
+import type { Logger } from "../../../../shared/observe/logger.ts";
+import type { StreamKind } from "../../codec/stream-codec.ts";
+import type { PeerHost } from "../../peer-host.ts";
+import type { PeerMetrics } from "../../peer-metrics.ts";
+import type { SnapshotForm } from "../../snapshot/snapshot-form.ts";
+import type { LocalIdentity } from "../peer-headers.ts";
 
 /** A request and its response. */
 export interface Exchange {

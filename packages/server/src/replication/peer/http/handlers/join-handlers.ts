@@ -2,11 +2,11 @@
 // the messages of join.proto. Members without --join respond with 404, as etcd does.
 import type { TLSSocket } from "node:tls";
 import { joinpb } from "@kvorum/api";
-import { respondError, respondNotFound } from "../../../../shared/http/respond.js";
-import { headerOf } from "../peer-headers.js";
-import { decoded, readRequest, respondBytes } from "./bodies.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
-import { refuseMethod, senderUrls } from "./raft-checks.js";
+import { respondError, respondNotFound } from "../../../../shared/http/respond.ts";
+import { headerOf } from "../peer-headers.ts";
+import { decoded, readRequest, respondBytes } from "./bodies.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
+import { refuseMethod, senderUrls } from "./raft-checks.ts";
 
 export const JOIN_PATH = "/members/join";
 

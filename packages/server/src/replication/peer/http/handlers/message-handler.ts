@@ -1,18 +1,18 @@
 import { hexId, messageOf } from "@kvorum/base";
 import { isLocalType, type Message } from "@kvorum/raft";
-import { respondError } from "../../../../shared/http/respond.js";
-import { decodeMessage } from "../../codec/message-codec.js";
-import { peerLimits } from "../../limits.js";
-import { readBody } from "../http-call.js";
-import { headerOf, parseHexId } from "../peer-headers.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
+import { respondError } from "../../../../shared/http/respond.ts";
+import { decodeMessage } from "../../codec/message-codec.ts";
+import { peerLimits } from "../../limits.ts";
+import { readBody } from "../http-call.ts";
+import { headerOf, parseHexId } from "../peer-headers.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
 import {
   findMessageRefusal,
   refuseMethod,
   refuseStranger,
   rememberForm,
   rememberSender,
-} from "./raft-checks.js";
+} from "./raft-checks.ts";
 
 /** POST /raft: one message, from a member that has no stream to send on. */
 export async function serveMessage(parts: HandlerParts, exchange: Exchange): Promise<void> {

@@ -1,17 +1,17 @@
 import { encodeInternalTimeToLive, etcdserverpb, leasepb } from "@kvorum/api";
 import { hexId, messageOf, rethrowInvariant } from "@kvorum/base";
-import { etcdVersion } from "../../../../shared/config/version.js";
-import { respond, respondError } from "../../../../shared/http/respond.js";
-import { membersToJson } from "../../codec/members-json.js";
-import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../../codec/renewals-codec.js";
-import { REPAIR_PATH } from "../../codec/repair-codec.js";
-import type { LeaseRefusal, PeerHashResponse } from "../../peer-host.js";
-import { headerOf, TIMEOUT_HEADER } from "../peer-headers.js";
-import { decoded, readRequest, respondBytes } from "./bodies.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
-import { JOIN_PATH, serveJoin } from "./join-handlers.js";
-import { refuseMethod, respondJsonError, respondToHistory } from "./raft-checks.js";
-import { serveRepairRequest } from "./repair-handlers.js";
+import { etcdVersion } from "../../../../shared/config/version.ts";
+import { respond, respondError } from "../../../../shared/http/respond.ts";
+import { membersToJson } from "../../codec/members-json.ts";
+import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../../codec/renewals-codec.ts";
+import { REPAIR_PATH } from "../../codec/repair-codec.ts";
+import type { LeaseRefusal, PeerHashResponse } from "../../peer-host.ts";
+import { headerOf, TIMEOUT_HEADER } from "../peer-headers.ts";
+import { decoded, readRequest, respondBytes } from "./bodies.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
+import { JOIN_PATH, serveJoin } from "./join-handlers.ts";
+import { refuseMethod, respondJsonError, respondToHistory } from "./raft-checks.ts";
+import { serveRepairRequest } from "./repair-handlers.ts";
 
 type QueryHandler = (parts: HandlerParts, exchange: Exchange) => void | Promise<void>;
 

@@ -1,10 +1,10 @@
 import { hexId } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
-import { respondError } from "../../../../shared/http/respond.js";
-import { HISTORY_HEADER, HISTORY_MISMATCH } from "../../history-gate.js";
-import { codingFor, formFor } from "../../snapshot/snapshot-form.js";
-import { findClusterRefusal, headerOf, parseHexId } from "../peer-headers.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
+import { respondError } from "../../../../shared/http/respond.ts";
+import { HISTORY_HEADER, HISTORY_MISMATCH } from "../../history-gate.ts";
+import { codingFor, formFor } from "../../snapshot/snapshot-form.ts";
+import { findClusterRefusal, headerOf, parseHexId } from "../peer-headers.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
 
 /** Refuses a method other than `allowed`; true when it did. */
 export function refuseMethod({ request, response }: Exchange, allowed: "GET" | "POST"): boolean {

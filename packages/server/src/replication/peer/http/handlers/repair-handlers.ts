@@ -1,17 +1,17 @@
 import type { ByteSource } from "@kvorum/backends/recordstream";
 import { messageOf, rethrowInvariant } from "@kvorum/base";
 import type { Snapshot } from "@kvorum/raft";
-import { respond, respondError } from "../../../../shared/http/respond.js";
-import { decodeMessage } from "../../codec/message-codec.js";
-import { decodeRepairRequest, encodeRepairJson, TICKET_HEADER } from "../../codec/repair-codec.js";
-import { peerLimits } from "../../limits.js";
-import { PeerError } from "../../peer-error.js";
-import { codingFor } from "../../snapshot/snapshot-form.js";
-import { readBody } from "../http-call.js";
-import { headerOf } from "../peer-headers.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
-import { refuseMethod, refuseStranger } from "./raft-checks.js";
-import { SnapshotBody } from "./snapshot-body.js";
+import { respond, respondError } from "../../../../shared/http/respond.ts";
+import { decodeMessage } from "../../codec/message-codec.ts";
+import { decodeRepairRequest, encodeRepairJson, TICKET_HEADER } from "../../codec/repair-codec.ts";
+import { peerLimits } from "../../limits.ts";
+import { PeerError } from "../../peer-error.ts";
+import { codingFor } from "../../snapshot/snapshot-form.ts";
+import { readBody } from "../http-call.ts";
+import { headerOf } from "../peer-headers.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
+import { refuseMethod, refuseStranger } from "./raft-checks.ts";
+import { SnapshotBody } from "./snapshot-body.ts";
 
 /** A donor's store as it arrives. */
 export interface Donation {

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import type { ByteSource } from "@kvorum/backends/recordstream";
-import { ByteQueue } from "../../codec/byte-queue.js";
-import { takeLength } from "../../codec/message-stream-codec.js";
-import { PeerError } from "../../peer-error.js";
+import { ByteQueue } from "../../codec/byte-queue.ts";
+import { takeLength } from "../../codec/message-stream-codec.ts";
+import { PeerError } from "../../peer-error.ts";
 
 /** The body of a snapshot POST, read chunk by chunk and only on demand. */
 export class SnapshotBody implements ByteSource {

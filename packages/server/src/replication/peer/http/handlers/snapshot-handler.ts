@@ -1,14 +1,14 @@
 import { goDuration, hexId, messageOf } from "@kvorum/base";
 import { type Message, MessageType } from "@kvorum/raft";
-import { respondError } from "../../../../shared/http/respond.js";
-import { decodeMessage, sizeMessage } from "../../codec/message-codec.js";
-import { peerLimits } from "../../limits.js";
-import { PeerError } from "../../peer-error.js";
-import { readableSize } from "../../snapshot/send-snapshot.js";
-import type { SnapshotForm } from "../../snapshot/snapshot-form.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
-import { findMessageRefusal, refuseMethod, refuseStranger, rememberSender } from "./raft-checks.js";
-import { SnapshotBody } from "./snapshot-body.js";
+import { respondError } from "../../../../shared/http/respond.ts";
+import { decodeMessage, sizeMessage } from "../../codec/message-codec.ts";
+import { peerLimits } from "../../limits.ts";
+import { PeerError } from "../../peer-error.ts";
+import { readableSize } from "../../snapshot/send-snapshot.ts";
+import type { SnapshotForm } from "../../snapshot/snapshot-form.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
+import { findMessageRefusal, refuseMethod, refuseStranger, rememberSender } from "./raft-checks.ts";
+import { SnapshotBody } from "./snapshot-body.ts";
 
 const UNKNOWN_SENDER = "UNKNOWN_SNAPSHOT_SENDER";
 

@@ -1,10 +1,10 @@
 import { hexId } from "@kvorum/base";
-import { etcdVersion } from "../../../../shared/config/version.js";
-import { respondError } from "../../../../shared/http/respond.js";
-import type { StreamKind } from "../../codec/stream-codec.js";
-import { headerOf, parseHexId } from "../peer-headers.js";
-import type { Exchange, HandlerParts } from "./exchange.js";
-import { refuseMethod, refuseStranger, rememberForm, rememberSender } from "./raft-checks.js";
+import { etcdVersion } from "../../../../shared/config/version.ts";
+import { respondError } from "../../../../shared/http/respond.ts";
+import type { StreamKind } from "../../codec/stream-codec.ts";
+import { headerOf, parseHexId } from "../peer-headers.ts";
+import type { Exchange, HandlerParts } from "./exchange.ts";
+import { refuseMethod, refuseStranger, rememberForm, rememberSender } from "./raft-checks.ts";
 
 const KINDS: ReadonlyMap<string, StreamKind> = new Map([
   ["/raft/stream/msgapp", "msgapp"],
