@@ -197,12 +197,8 @@ export const nodeFileSystem: FileSystem = {
   realPath: (path) => realpath(path),
   freeBytes: (path) => freeBytesAt(path),
   async syncDirectory(path) {
-    const handle = await open(path, constants.O_RDONLY);
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await using handle = await open(path, constants.O_RDONLY);
+    await handle.sync();
   },
 };
 

@@ -55,6 +55,10 @@ export class ProgressBar {
   stop(): void {
     if (this.#isStarted) this.#bar?.stop();
   }
+
+  [Symbol.dispose](): void {
+    this.stop();
+  }
 }
 
 /** With the texts, a bar fits into 80 columns. */

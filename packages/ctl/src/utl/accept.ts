@@ -29,7 +29,7 @@ export const accept = utlVerb({
     const { from: sources, force: isForced, "dry-run": isDryRun } = flags;
     const location = { ...stoppedMember(context, flags), walDir: flags["wal-dir"] || undefined };
     const { dataDir, walDir } = location;
-    const bar = new ProgressBar(io.stderr, "salvage");
+    using bar = new ProgressBar(io.stderr, "salvage");
     const print = (lines: readonly string[]) =>
       io.stdout.write(lines.map((l) => `${l}\n`).join(""));
     let approved: SalvageReport | undefined;
@@ -57,8 +57,6 @@ export const accept = utlVerb({
       throw cause instanceof CtlError
         ? cause
         : failure("error", cause, `Failed to salvage ${dataDir}`);
-    } finally {
-      bar.stop();
     }
   },
 });

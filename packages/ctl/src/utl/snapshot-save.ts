@@ -119,18 +119,14 @@ async function* withProgress(
   { chunks, memory, totalBytes }: BoltStream,
   interrupted: AbortSignal,
 ): AsyncIterable<Uint8Array> {
-  const bar = new ProgressBar(io.stderr, "snapshot");
+  using bar = new ProgressBar(io.stderr, "snapshot");
   let doneBytes = 0;
-  try {
-    for await (const chunk of chunks) {
-      if (interrupted.aborted) throw canceled();
-      yield chunk;
-      doneBytes += chunk.length;
-      memory.give(chunk);
-      bar.update(doneBytes, totalBytes);
-    }
-  } finally {
-    bar.stop();
+  for await (const chunk of chunks) {
+    if (interrupted.aborted) throw canceled();
+    yield chunk;
+    doneBytes += chunk.length;
+    memory.give(chunk);
+    bar.update(doneBytes, totalBytes);
   }
 }
 

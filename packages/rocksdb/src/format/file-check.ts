@@ -28,15 +28,11 @@ export class FileCheck {
     const kind = extname(path);
     // Other files hold no records, and RocksDB checks them when it opens the store.
     if (kind !== ".sst" && kind !== ".blob") return true;
-    const file = await open(path, "r");
-    try {
-      const window = new FileWindow(file, (await file.stat()).size);
-      const header = { family: FAMILY_OF_REVISIONS, compression: this.#compression };
-      if (kind === ".blob") return await isWholeBlobFile(window, header);
-      this.#hasher ??= xxhash3.createXXHash3();
-      return await isWholeTable(window, await this.#hasher);
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, "r");
+    const window = new FileWindow(file, (await file.stat()).size);
+    const header = { family: FAMILY_OF_REVISIONS, compression: this.#compression };
+    if (kind === ".blob") return await isWholeBlobFile(window, header);
+    this.#hasher ??= xxhash3.createXXHash3();
+    return await isWholeTable(window, await this.#hasher);
   }
 }

@@ -253,17 +253,13 @@ async function installReceived(
  */
 async function freeSpace(options: DiskOptions, emptyStore: string | undefined): Promise<boolean> {
   // Opened anew, since the failed start may have installed a received store.
-  const dataDir = await openMemberDataDir(options);
-  try {
-    const path = dataDir.engineDirectory;
-    // Beside a store that had no data, another may be all there is.
-    const hadData = path !== emptyStore && (await filesOfStore(options.fs, path)).length > 0;
-    const mayDiscard = dataDir.hasWal && (hadData || !options.engine.capabilities.persistent);
-    const isAnyDiscarded = mayDiscard && (await discardUnlogged(options, dataDir));
-    return (hadData && (await removeLeftovers(options, dataDir, [path]))) || isAnyDiscarded;
-  } finally {
-    await dataDir.release();
-  }
+  await using dataDir = await openMemberDataDir(options);
+  const path = dataDir.engineDirectory;
+  // Beside a store that had no data, another may be all there is.
+  const hadData = path !== emptyStore && (await filesOfStore(options.fs, path)).length > 0;
+  const mayDiscard = dataDir.hasWal && (hadData || !options.engine.capabilities.persistent);
+  const isAnyDiscarded = mayDiscard && (await discardUnlogged(options, dataDir));
+  return (hadData && (await removeLeftovers(options, dataDir, [path]))) || isAnyDiscarded;
 }
 
 /**

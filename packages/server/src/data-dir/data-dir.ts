@@ -24,7 +24,7 @@ import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.ts";
 import { hasWal } from "./wal/read-wal.ts";
 
 /** A data directory in the hands of this process. */
-export interface DataDir extends DataDirPaths {
+export interface DataDir extends DataDirPaths, AsyncDisposable {
   /** True when a member ran here before. */
   readonly hasWal: boolean;
   /** What engine.json says. Its version is the highest that any setting has needed here. */
@@ -92,6 +92,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
         held.push(await lock(paths.walDirectory).catch(ofLog(paths.walDirectory)));
       },
       release,
+      [Symbol.asyncDispose]: release,
     };
   } catch (cause) {
     await release();

@@ -205,13 +205,9 @@ async function inspectAll(
 
 /** Inverts some bytes of a file. */
 export async function damage(path: string, position: number): Promise<void> {
-  const handle = await open(path, "r+");
-  try {
-    const bytes = Buffer.alloc(DAMAGED_BYTES);
-    const { bytesRead } = await handle.read(bytes, 0, DAMAGED_BYTES, position);
-    for (let i = 0; i < bytesRead; i++) bytes[i] = ~bytes[i]!;
-    await handle.write(bytes, 0, bytesRead, position);
-  } finally {
-    await handle.close();
-  }
+  await using handle = await open(path, "r+");
+  const bytes = Buffer.alloc(DAMAGED_BYTES);
+  const { bytesRead } = await handle.read(bytes, 0, DAMAGED_BYTES, position);
+  for (let i = 0; i < bytesRead; i++) bytes[i] = ~bytes[i]!;
+  await handle.write(bytes, 0, bytesRead, position);
 }

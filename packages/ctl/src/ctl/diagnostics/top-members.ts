@@ -59,7 +59,7 @@ export class TrafficPoller {
     );
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const client of this.#clients.values()) client.close();
   }
 

@@ -38,16 +38,12 @@ export const top = ctlVerb({
         `--interval is ${flags.interval}ms, but must be at least ${INTERVAL_MS_MIN}ms`,
       );
     }
-    const poller = new TrafficPoller(await context.clientOptions(), {
+    using poller = new TrafficPoller(await context.clientOptions(), {
       limit: ROWS_MAX,
       timeoutMs: context.timeoutMs,
       signal: flags.once ? undefined : context.io.interrupted,
     });
-    try {
-      await refresh(poller, { io: context.io, report }, flags);
-    } finally {
-      poller.close();
-    }
+    await refresh(poller, { io: context.io, report }, flags);
   },
 });
 

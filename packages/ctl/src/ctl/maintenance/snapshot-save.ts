@@ -94,16 +94,12 @@ async function* fetched(
   transfer: Transfer,
 ): AsyncGenerator<Uint8Array> {
   logLine(io, "info", "fetching snapshot", { endpoint: transfer.endpoint });
-  const bar = new ProgressBar(io.stderr, "snapshot");
-  try {
-    for await (const chunk of chunks) {
-      transfer.version ||= chunk.version;
-      yield chunk.blob;
-      transfer.sizeBytes += chunk.blob.length;
-      bar.update(transfer.sizeBytes, transfer.sizeBytes + Number(chunk.remainingBytes));
-    }
-  } finally {
-    bar.stop();
+  using bar = new ProgressBar(io.stderr, "snapshot");
+  for await (const chunk of chunks) {
+    transfer.version ||= chunk.version;
+    yield chunk.blob;
+    transfer.sizeBytes += chunk.blob.length;
+    bar.update(transfer.sizeBytes, transfer.sizeBytes + Number(chunk.remainingBytes));
   }
   if (transfer.sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
     throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${transfer.sizeBytes}]`);

@@ -30,35 +30,31 @@ const NEEDED = /^(engine\.json|lock|db|wal|snap)$|\.(wal|snap)$/;
 
 /** Looks at every file of a member, at any depth and behind safe links. */
 export function surveyMember({ dataDir, walDir }: MemberLocation): MemberFiles {
-  const walk = new PathWalk();
-  try {
-    const member = walk.find(join(dataDir, "member"));
-    const engineFile = walk.child(member, "engine.json");
-    const wal = walDir ? [walk.find(walDir)] : [];
-    const leading = walk.unsafeLinks.splice(0);
-    // A mount point often is root's.
-    const existingWal = wal.filter(({ isMissing }) => member.isMissing && !isMissing);
-    const owner = [...existingWal, member, engineFile].find(({ file }) => file.uid !== 0)?.file;
-    walk.owner = owner;
-    const needed = [member];
-    const visit = (found: Found, needs: RegExp | undefined): void => {
-      if (needs !== undefined) needed.push(found);
-      for (const [name, entry] of below(walk, found, new Set())) {
-        if (entry.file.isFile() && needs?.test(name)) needed.push(entry);
-      }
-    };
-    if (wal[0] !== undefined && leading.length === 0) visit(wal[0], NEEDED);
-    for (const [name, entry] of leading.length === 0 ? entriesOf(walk, member) : []) {
-      const needs = STORE.test(name) ? /./ : NEEDED.test(name) ? NEEDED : undefined;
-      // A link of the operator's may lead to a large directory that no command uses.
-      if (needs !== undefined || entry.path === join(member.path, name)) visit(entry, needs);
+  using walk = new PathWalk();
+  const member = walk.find(join(dataDir, "member"));
+  const engineFile = walk.child(member, "engine.json");
+  const wal = walDir ? [walk.find(walDir)] : [];
+  const leading = walk.unsafeLinks.splice(0);
+  // A mount point often is root's.
+  const existingWal = wal.filter(({ isMissing }) => member.isMissing && !isMissing);
+  const owner = [...existingWal, member, engineFile].find(({ file }) => file.uid !== 0)?.file;
+  walk.owner = owner;
+  const needed = [member];
+  const visit = (found: Found, needs: RegExp | undefined): void => {
+    if (needs !== undefined) needed.push(found);
+    for (const [name, entry] of below(walk, found, new Set())) {
+      if (entry.file.isFile() && needs?.test(name)) needed.push(entry);
     }
-    const unwritable = needed.filter(({ file }) => owner && !mayWrite(owner, file));
-    const unsafeLinks = { leading, inside: walk.unsafeLinks };
-    return { owner, unwritable: unwritable.map(({ path }) => path), unsafeLinks };
-  } finally {
-    walk.close();
+  };
+  if (wal[0] !== undefined && leading.length === 0) visit(wal[0], NEEDED);
+  for (const [name, entry] of leading.length === 0 ? entriesOf(walk, member) : []) {
+    const needs = STORE.test(name) ? /./ : NEEDED.test(name) ? NEEDED : undefined;
+    // A link of the operator's may lead to a large directory that no command uses.
+    if (needs !== undefined || entry.path === join(member.path, name)) visit(entry, needs);
   }
+  const unwritable = needed.filter(({ file }) => owner && !mayWrite(owner, file));
+  const unsafeLinks = { leading, inside: walk.unsafeLinks };
+  return { owner, unwritable: unwritable.map(({ path }) => path), unsafeLinks };
 }
 
 type Entry = readonly [name: string, found: Found];

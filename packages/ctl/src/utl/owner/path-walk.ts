@@ -53,7 +53,7 @@ export class PathWalk {
     return unlessHidden(() => fs.readdirSync(pinned)) ?? [];
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     for (const descriptor of this.#descriptors.splice(0)) fs.closeSync(descriptor);
   }
 
@@ -114,12 +114,8 @@ export class PathWalk {
  * @throws CtlError for an unsafe link
  */
 export function refuseLinksTo(directory: string): void {
-  const walk = new PathWalk();
-  try {
-    walk.find(directory);
-  } finally {
-    walk.close();
-  }
+  using walk = new PathWalk();
+  walk.find(directory);
   refuseLinks(walk.unsafeLinks);
 }
 

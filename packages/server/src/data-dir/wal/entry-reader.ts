@@ -76,7 +76,7 @@ export class EntryReader {
   ): Promise<{ readonly entries: Entry[]; readonly next: Place }> {
     const path = join(this.#directory, segment.name);
     try {
-      const reader = await FrameReader.open(this.#fs, path, { position });
+      await using reader = await FrameReader.open(this.#fs, path, { position });
       try {
         const entries: Entry[] = [];
         const end = await readEntries(reader, crc, wanted, entries);
@@ -85,8 +85,6 @@ export class EntryReader {
         if (!(cause instanceof WireError)) throw cause;
         const what = `a record that can't be decoded (${cause.message})`;
         throw corruptLog(what, { path, offsetBytes: reader.position, cause });
-      } finally {
-        await reader.close();
       }
     } catch (cause) {
       throw fromSystemError(cause, "read", path);

@@ -134,6 +134,10 @@ export class FrameReader {
     return this.file.close();
   }
 
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
   #frameLength(): number {
     return LENGTH_BYTES + this.#recordLength + this.#paddingLength;
   }

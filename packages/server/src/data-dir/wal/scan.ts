@@ -53,15 +53,11 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
   for (const [i, segment] of segments.entries()) {
     const path = join(directory, segment.name);
     try {
-      const reader = await FrameReader.open(fs, path, { reusesMemory });
+      await using reader = await FrameReader.open(fs, path, { reusesMemory });
       const isLast = i === segments.length - 1;
       const scan = new SegmentScan(reader, end.crc, isLast, onRecord);
-      try {
-        end = await scan.run();
-        if (isLast && options.refusesHoles) end = await scan.refuseHole(end);
-      } finally {
-        await reader.close();
-      }
+      end = await scan.run();
+      if (isLast && options.refusesHoles) end = await scan.refuseHole(end);
     } catch (cause) {
       const error = fromSystemError(cause, "read", path);
       if (options.onCorruption === undefined) throw error;

@@ -59,22 +59,18 @@ export async function withSource<Result>(
   options: Omit<ConvertOptions, "to">,
   work: (source: SourceStore, conversion: Conversion) => Promise<Result>,
 ): Promise<Result> {
-  const progress = new ConversionProgress(options);
+  using progress = new ConversionProgress(options);
+  const source = await openSource({ ...options, engine: options.from });
   try {
-    const source = await openSource({ ...options, engine: options.from });
-    try {
-      // The copy would have the same data, and no note.
-      refuseDiverged(source.dataDir, await readCorruptionNote({ ...options, ...source }));
-      const { memberDirectory } = source.dataDir;
-      const { backend } = source;
-      const view = async () => verifiedView(await backend.view());
-      const store = { view, stat: () => backend.stat() };
-      return await work(source, { options, source: store, memberDirectory, progress });
-    } finally {
-      await source.backend.close().finally(() => source.release());
-    }
+    // The copy would have the same data, and no note.
+    refuseDiverged(source.dataDir, await readCorruptionNote({ ...options, ...source }));
+    const { memberDirectory } = source.dataDir;
+    const { backend } = source;
+    const view = async () => verifiedView(await backend.view());
+    const store = { view, stat: () => backend.stat() };
+    return await work(source, { options, source: store, memberDirectory, progress });
   } finally {
-    progress.stop();
+    await source.backend.close().finally(() => source.release());
   }
 }
 

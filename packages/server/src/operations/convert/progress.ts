@@ -68,6 +68,10 @@ export class ConversionProgress {
     this.#bar?.stop();
   }
 
+  [Symbol.dispose](): void {
+    this.stop();
+  }
+
   #reportLater(): Timer {
     const { clock, onStatus } = this.#options;
     return clock.after(STATUS_INTERVAL_MS, () => {

@@ -33,10 +33,6 @@ export async function withStoppedMember<Result>(
   const engine = await loadEngine(owner);
   const { name, formatVersion } = engine;
   const place = { fs, dataDir, walDir, engine: name, formatVersion };
-  const held = await openDataDir(lock === undefined ? place : { ...place, lock });
-  try {
-    return await work({ fs, engine, dataDir: held, warn });
-  } finally {
-    await held.release();
-  }
+  await using held = await openDataDir(lock === undefined ? place : { ...place, lock });
+  return await work({ fs, engine, dataDir: held, warn });
 }

@@ -79,14 +79,9 @@ export async function repairAndReopen<Opened>(
 async function repair(options: MemberOptions, host: RepairHost, damage: unknown): Promise<void> {
   const isRepairable = options.autoRepair && options.engine.capabilities.persistent;
   if (!isRepairable || !blamesStore(damage)) throw damage;
-  const dataDir = await openMemberDataDir(options);
-  try {
-    if (!dataDir.hasWal || (await mayBeUnmounted(options.fs, dataDir.engineDirectory)))
-      throw damage;
-    await new StartRepair({ options, host, dataDir, damage }).run();
-  } finally {
-    await dataDir.release();
-  }
+  await using dataDir = await openMemberDataDir(options);
+  if (!dataDir.hasWal || (await mayBeUnmounted(options.fs, dataDir.engineDirectory))) throw damage;
+  await new StartRepair({ options, host, dataDir, damage }).run();
 }
 
 /**

@@ -49,23 +49,19 @@ export async function repairDataDir(options: RepairDataDirOptions): Promise<Repa
     const remedy = "If it is kept elsewhere, name its directory with --wal-dir";
     throw new RepairError("REFUSED", `there is no WAL in ${walDirectory}. ${remedy}`);
   }
-  const dataDir = await openMemberDataDir(options);
-  try {
-    const member = { fs, engine, dataDir, warn };
-    const wal = await openWalForRepair(member, { isDurable: !isDryRun });
-    const { build, ...plan } = await (options.plan?.({ ...member, clock, wal, signal }) ??
-      planFromWal(wal));
-    const report = { ...plan, walLastIndex: wal.lastIndex, evidence: undefined };
-    if (isDryRun) return report;
-    const reason = (await readCorruptionNote(member))?.error ?? BY_COMMAND;
-    const evidence = await beginRepair(member, { error: reason, timeMs: clock.wallMs() });
-    const context = { ...member, wal, clock, evidence, signal, onProgress };
-    const store = await build(context);
-    const kept = await switchStore(context, store, { reason });
-    return { ...report, index: store.head.index, evidence: kept };
-  } finally {
-    await dataDir.release();
-  }
+  await using dataDir = await openMemberDataDir(options);
+  const member = { fs, engine, dataDir, warn };
+  const wal = await openWalForRepair(member, { isDurable: !isDryRun });
+  const { build, ...plan } = await (options.plan?.({ ...member, clock, wal, signal }) ??
+    planFromWal(wal));
+  const report = { ...plan, walLastIndex: wal.lastIndex, evidence: undefined };
+  if (isDryRun) return report;
+  const reason = (await readCorruptionNote(member))?.error ?? BY_COMMAND;
+  const evidence = await beginRepair(member, { error: reason, timeMs: clock.wallMs() });
+  const context = { ...member, wal, clock, evidence, signal, onProgress };
+  const store = await build(context);
+  const kept = await switchStore(context, store, { reason });
+  return { ...report, index: store.head.index, evidence: kept };
 }
 
 function planFromWal({ isComplete, base, lastIndex }: MemberWal): Plan {
