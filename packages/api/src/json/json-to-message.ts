@@ -177,12 +177,9 @@ const fieldsByName = new WeakMap<DescMessage, ReadonlyMap<string, DescField>>();
 
 /** The fields of a message by both of their names. */
 function fieldsOf(desc: DescMessage): ReadonlyMap<string, DescField> {
-  let fields = fieldsByName.get(desc);
-  if (fields === undefined) {
+  return fieldsByName.getOrInsertComputed(desc, () => {
     const byName = desc.fields.map((field): [string, DescField] => [field.name, field]);
     const byJsonName = desc.fields.map((field): [string, DescField] => [field.jsonName, field]);
-    fields = new Map([...byName, ...byJsonName]);
-    fieldsByName.set(desc, fields);
-  }
-  return fields;
+    return new Map([...byName, ...byJsonName]);
+  });
 }

@@ -338,8 +338,10 @@ export class MemoryFileSystem implements FileSystem {
 
   #commitNames(changes: readonly NameChange[]): void {
     for (const { directory, name, node } of changes) {
-      const names = this.#durableNames.get(directory) ?? new Map<string, NameChange["node"]>();
-      this.#durableNames.set(directory, names);
+      const names = this.#durableNames.getOrInsertComputed(
+        directory,
+        () => new Map<string, NameChange["node"]>(),
+      );
       if (node === undefined) names.delete(name);
       else names.set(name, node);
     }

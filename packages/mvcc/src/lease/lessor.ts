@@ -169,9 +169,7 @@ export class Lessor implements LeaseAttachments {
       return;
     }
     if (lease.expiryMs <= this.#clock.nowMs()) {
-      const waiting = this.#waiting.get(lease);
-      if (waiting === undefined) this.#waiting.set(lease, [done]);
-      else waiting.push(done);
+      this.#waiting.getOrInsert(lease, []).push(done);
       return;
     }
     lease.expiryMs = this.#clock.nowMs() + secondsLeft(lease) * MS_PER_SECOND;

@@ -16,9 +16,7 @@ export function orderByExpiry(
   const groups = new Map<number, { count: number; nextPlace: number }>();
   for (let i = 0; i < leases.length; i++) {
     const seconds = secondsLeft(leases[i]!);
-    const group = groups.get(seconds);
-    if (group === undefined) groups.set(seconds, { count: 1, nextPlace: 0 });
-    else group.count++;
+    groups.getOrInsert(seconds, { count: 0, nextPlace: 0 }).count++;
   }
   const timesMs = new Array<number>(leases.length);
   let end = 0;

@@ -65,7 +65,7 @@ async function rehearse(context: ConformanceContext, engine: Engine, directory: 
     const kind = kindOf(writer, call);
     if (kind === undefined) return;
     const step = writer.step.number;
-    stepsOf.set(kind, [...(stepsOf.get(kind) ?? []), step]);
+    stepsOf.getOrInsert(kind, []).push(step);
     if (isFirst && !targets.has(kind)) targets.set(kind, { name, number, kind, step });
   };
   await writer.run({ steps: SHORT_WORKLOAD, onResult });

@@ -114,9 +114,10 @@ export class TrafficPoller {
   #client(endpoints: readonly string[]): Client {
     const key = endpoints.join();
     try {
-      const client = this.#clients.get(key) ?? new Client({ ...this.#clientOptions, endpoints });
-      this.#clients.set(key, client);
-      return client;
+      return this.#clients.getOrInsertComputed(
+        key,
+        () => new Client({ ...this.#clientOptions, endpoints }),
+      );
     } catch (cause) {
       throw failure("badArguments", cause);
     }

@@ -217,8 +217,7 @@ function byRevision(events: readonly WatchEvent[]): Change[][] {
   const revisions = new Map<number, Change[]>();
   for (const { type, kv } of events) {
     if (kv === undefined) continue;
-    const changes = revisions.get(kv.modRevision) ?? [];
-    revisions.set(kv.modRevision, changes);
+    const changes = revisions.getOrInsert(kv.modRevision, []);
     const value = type === mvccpb.Event_EventType.DELETE ? undefined : kv.value;
     changes.push({ key: kv.key, value });
   }

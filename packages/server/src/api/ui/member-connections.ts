@@ -84,12 +84,10 @@ export class MemberConnections {
   }
 
   #at(address: string): RemoteApi {
-    const known = this.#apis.get(address);
-    if (known !== undefined) return known;
-    const { client, isGateway, clock } = this.#options;
-    const relay = new Relay({ ...client, endpoints: [address] });
-    const api = new RemoteApi({ relay, isGateway, clock });
-    this.#apis.set(address, api);
-    return api;
+    return this.#apis.getOrInsertComputed(address, () => {
+      const { client, isGateway, clock } = this.#options;
+      const relay = new Relay({ ...client, endpoints: [address] });
+      return new RemoteApi({ relay, isGateway, clock });
+    });
   }
 }

@@ -102,10 +102,6 @@ export class Sampler {
   }
 
   #recordOf(id: string): Record {
-    const known = this.#records.get(id);
-    if (known !== undefined) return known;
-    const record: Record = { samples: [], last: undefined, problem: null };
-    this.#records.set(id, record);
-    return record;
+    return this.#records.getOrInsert(id, { samples: [], last: undefined, problem: null });
   }
 }

@@ -66,8 +66,7 @@ export class Watchers {
       }
     }
     const watcher = { ...request, take };
-    const others = this.#waiting.get(path) ?? new Set();
-    this.#waiting.set(path, others.add(watcher));
+    this.#waiting.getOrInsertComputed(path, () => new Set()).add(watcher);
     this.#count++;
     return () => this.#remove(watcher);
   }

@@ -67,7 +67,7 @@ export class CompactHashChecker {
       }
       responded++;
       const { hash } = peer.response;
-      membersByHash.set(hash, [...(membersByHash.get(hash) ?? []), peer.id]);
+      membersByHash.getOrInsert(hash, []).push(peer.id);
     }
     if (membersByHash.size > 1) {
       this.#report(own, membersByHash, peers.length + 1);

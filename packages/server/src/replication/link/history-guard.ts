@@ -217,8 +217,7 @@ export class HistoryGuard implements HistoryGate {
       return undefined;
     }
     const nowMs = this.#options.member.clock.nowMs();
-    const sinceMs = this.#blankSinceMs.get(from) ?? nowMs;
-    this.#blankSinceMs.set(from, sinceMs);
+    const sinceMs = this.#blankSinceMs.getOrInsert(from, nowMs);
     const kind = nowMs - sinceMs > peerLimits.probeTimeoutMs ? "emptied" : "pending";
     const reason = `member ${hexId(from)} has run before, but had no entry of any leader when it sent a request`;
     return { kind, reason, isAgainstUs: false };

@@ -33,9 +33,7 @@ export function parseInitialCluster(text: string): InitialClusterResult {
     if (pair === "") continue;
     const equals = pair.indexOf("=");
     const name = equals < 0 ? pair : pair.slice(0, equals);
-    const urls = urlsOf.get(name) ?? [];
-    urls.push(equals < 0 ? "" : pair.slice(equals + 1));
-    urlsOf.set(name, urls);
+    urlsOf.getOrInsert(name, []).push(equals < 0 ? "" : pair.slice(equals + 1));
   }
   const members: InitialMember[] = [];
   for (const [name, texts] of urlsOf) {

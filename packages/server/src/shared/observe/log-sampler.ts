@@ -31,11 +31,7 @@ export class LogSampler {
 
   #tallyOf(level: string, message: string): Tally {
     const second = Math.floor(this.#clock.nowMs() / 1000);
-    let tallies = this.#tallies.get(level);
-    if (tallies === undefined) {
-      tallies = new Map();
-      this.#tallies.set(level, tallies);
-    }
+    const tallies = this.#tallies.getOrInsertComputed(level, () => new Map());
     let tally = tallies.get(message);
     if (tally?.second === second) return tally;
     if (tallies.size >= observeLimits.sampledMessagesMax) tallies.clear();

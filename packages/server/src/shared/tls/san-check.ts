@@ -32,9 +32,7 @@ export const systemResolver: HostResolver = {
 function shared<Result>(ask: (of: string) => Promise<Result>): (of: string) => Promise<Result> {
   const pending = new Map<string, Promise<Result>>();
   return (of) => {
-    const result = pending.get(of) ?? ask(of).finally(() => pending.delete(of));
-    pending.set(of, result);
-    return result;
+    return pending.getOrInsertComputed(of, () => ask(of).finally(() => pending.delete(of)));
   };
 }
 

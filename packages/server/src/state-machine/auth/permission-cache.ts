@@ -41,10 +41,9 @@ export class PermissionCache {
     const { revision } = this.#records;
     if (this.#shared.revision !== revision) this.#shared = { revision, byRoles: new Map() };
     const key = JSON.stringify(names);
-    const permissions =
-      this.#shared.byRoles.get(key) ??
-      new RangePermissions(roles.flatMap((role) => role?.keyPermission ?? []));
-    this.#shared.byRoles.set(key, permissions);
-    return permissions;
+    return this.#shared.byRoles.getOrInsertComputed(
+      key,
+      () => new RangePermissions(roles.flatMap((role) => role?.keyPermission ?? [])),
+    );
   }
 }

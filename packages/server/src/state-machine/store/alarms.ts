@@ -70,12 +70,7 @@ export class Alarms {
   }
 
   #members(type: etcdserverpb.AlarmType): Map<MemberId, boolean> {
-    let members = this.#raised.get(type);
-    if (members === undefined) {
-      members = new Map();
-      this.#raised.set(type, members);
-    }
-    return members;
+    return this.#raised.getOrInsertComputed(type, () => new Map());
   }
 }
 

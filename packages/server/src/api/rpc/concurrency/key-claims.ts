@@ -47,8 +47,7 @@ export class KeyClaims {
     work: (leave: (createRevision: MainRevision) => void) => Promise<Result>,
   ): Promise<Result> {
     const name = bytesToLatin1(claim.key);
-    const sharers = this.#byKey.get(name) ?? { ...NOBODY };
-    this.#byKey.set(name, sharers);
+    const sharers = this.#byKey.getOrInsertComputed(name, () => ({ ...NOBODY }));
     sharers.count++;
     sharers.deleting?.abort(apiError("canceled"));
     try {
