@@ -18,7 +18,7 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
   #latest: LeaseKeepAliveResponse | undefined;
   #end: { readonly error: ClientError | undefined } | undefined;
   #wake: (() => void) | undefined;
-  #resolveEnded: (error: ClientError | undefined) => void = () => undefined;
+  readonly #ending = Promise.withResolvers<ClientError | undefined>();
   readonly #listener: KeepListener = {
     onResponse: (response) => {
       this.#latest = response;
@@ -35,9 +35,7 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
   constructor(keeper: LeaseKeeper, id: bigint, leftMs?: number) {
     this.id = id;
     this.#keeper = keeper;
-    this.ended = new Promise((resolve) => {
-      this.#resolveEnded = resolve;
-    });
+    this.ended = this.#ending.promise;
     keeper.keep(id, this.#listener, leftMs);
   }
 
@@ -71,7 +69,7 @@ export class LeaseKeepAlive implements AsyncIterable<LeaseKeepAliveResponse> {
   #finish(error: ClientError | undefined): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
-    this.#resolveEnded(error);
+    this.#ending.resolve(error);
     this.#wake?.();
   }
 }

@@ -95,10 +95,8 @@ export class Lease {
     const timeoutMs = millisecondsOrNone("timeoutMs", options.timeoutMs);
     if (signal?.aborted) throw canceledError(signal.reason);
     const deadlineMs = timeoutMs === undefined ? undefined : clock.nowMs() + timeoutMs;
-    let listener!: KeepListener;
-    const renewed = new Promise<LeaseKeepAliveResponse>((resolve, reject) => {
-      listener = { onResponse: resolve, onLost: reject, onFailed: reject };
-    });
+    const { promise: renewed, resolve, reject } = Promise.withResolvers<LeaseKeepAliveResponse>();
+    const listener: KeepListener = { onResponse: resolve, onLost: reject, onFailed: reject };
     const lease = renewedId(id);
     this.#keeper.keep(lease, listener);
     try {
