@@ -338,10 +338,7 @@ export class MemoryFileSystem implements FileSystem {
 
   #commitNames(changes: readonly NameChange[]): void {
     for (const { directory, name, node } of changes) {
-      const names = this.#durableNames.getOrInsertComputed(
-        directory,
-        () => new Map<string, NameChange["node"]>(),
-      );
+      const names = this.#durableNames.getOrInsertComputed(directory, () => new Map());
       if (node === undefined) names.delete(name);
       else names.set(name, node);
     }

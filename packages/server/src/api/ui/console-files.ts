@@ -51,12 +51,11 @@ export class ConsoleFiles {
     });
     // Only what is listed is read, so no name leads out of the directory.
     if (!(await this.#names).has(name)) return undefined;
-    const file = this.#files.getOrInsertComputed(name, () => {
+    return this.#files.getOrInsertComputed(name, () => {
       const reading = this.#read(name);
       reading.catch(() => this.#files.delete(name));
       return reading;
     });
-    return file;
   }
 
   async #list(): Promise<ReadonlySet<string>> {

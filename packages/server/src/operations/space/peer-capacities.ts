@@ -33,10 +33,7 @@ export class PeerCapacities {
   leastBytes(): number {
     let leastBytes = Infinity;
     for (const peer of this.#options.peers()) {
-      const known = this.#peers.getOrInsertComputed(peer, () => ({
-        bytes: Infinity,
-        askAtMs: -Infinity,
-      }));
+      const known = this.#peers.getOrInsert(peer, { bytes: Infinity, askAtMs: -Infinity });
       if (this.#options.clock.nowMs() >= known.askAtMs) void this.#ask(peer, known);
       leastBytes = Math.min(leastBytes, known.bytes);
     }

@@ -31,9 +31,7 @@ export const systemResolver: HostResolver = {
  */
 function shared<Result>(ask: (of: string) => Promise<Result>): (of: string) => Promise<Result> {
   const pending = new Map<string, Promise<Result>>();
-  return (of) => {
-    return pending.getOrInsertComputed(of, () => ask(of).finally(() => pending.delete(of)));
-  };
+  return (of) => pending.getOrInsertComputed(of, () => ask(of).finally(() => pending.delete(of)));
 }
 
 /**
