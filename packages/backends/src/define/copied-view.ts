@@ -131,11 +131,15 @@ export class CopiedView implements FastView {
   async *#chunksOf(name: string, memory: ChunkMemory): AsyncGenerator<Buffer, void> {
     const path = join(this.#copy.directory, name);
     try {
-      await using file = await open(path, "r");
-      const { size: sizeBytes } = await file.stat();
-      const read = async (into: Buffer, position: number): Promise<number> =>
-        (await file.read(into, 0, into.length, position)).bytesRead;
-      yield* writePieces([{ owner: "engine", name, sizeBytes, read }], memory);
+      const file = await open(path, "r");
+      try {
+        const { size: sizeBytes } = await file.stat();
+        const read = async (into: Buffer, position: number): Promise<number> =>
+          (await file.read(into, 0, into.length, position)).bytesRead;
+        yield* writePieces([{ owner: "engine", name, sizeBytes, read }], memory);
+      } finally {
+        await file.close();
+      }
     } catch (error) {
       throw toBackendError(error, path);
     }

@@ -197,8 +197,12 @@ export const nodeFileSystem: FileSystem = {
   realPath: (path) => realpath(path),
   freeBytes: (path) => freeBytesAt(path),
   async syncDirectory(path) {
-    await using handle = await open(path, constants.O_RDONLY);
-    await handle.sync();
+    const handle = await open(path, constants.O_RDONLY);
+    try {
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
   },
 };
 

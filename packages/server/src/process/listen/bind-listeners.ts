@@ -75,7 +75,9 @@ function portsOf(urls: readonly ListenUrl[], serves: Serves): WantedPort[] {
   const ports = new Map<string, [ListenUrl, ...ListenUrl[]]>();
   for (const url of urls) {
     const address = `${url.host}:${url.port}`;
-    ports.getOrInsert(address, []).push(url);
+    const others = ports.get(address);
+    if (others === undefined) ports.set(address, [url]);
+    else others.push(url);
   }
   return [...ports.values()].map((shared) => ({ urls: shared, serves }));
 }
