@@ -97,8 +97,6 @@ const TIERS = {
     Object.assign(process.env, { KVORUM_TEST_STRICT: "1", KVORUM_TEST_RELEASE: "1" });
     script("build-etcd.mjs");
     vitest({}, ["tests/prerequisites.test.ts"]);
-    // The test of the bench's Go client skips unless its modules are there.
-    run("go", ["-C", join("bench", "kubernetes-client"), "mod", "download"]);
     runEverything();
   },
 };

@@ -3,7 +3,6 @@ export type BenchErrorCode =
   | "CONNECTION" // the server can't be reached, or went away
   | "SERVER" // a server that was to be started did not start or ended early
   | "CHECK" // a response arrived and was wrong
-  | "CLIENT" // etcd's Go client can't be built, or failed as a whole
   | "MISSING" // the server or the machine lacks what a workload needs, which is no fault
   | "USAGE"; // a flag or value that means nothing here
 

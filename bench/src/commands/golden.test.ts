@@ -16,7 +16,6 @@ const { plans } = vi.hoisted(() => ({ plans: [] as ComparisonOptions[] }));
 vi.mock("./measuring/interruption.ts", () => ({
   catchInterruption: () => ({ isInterrupted: () => true, release: () => undefined }),
 }));
-vi.mock("../kubernetes/build-client.ts", () => ({ buildClient: async () => "client" }));
 vi.mock("./planning/disk-space.ts", () => ({
   checkDisk: async () => undefined,
   memberBytesOf: () => 0,
@@ -37,9 +36,6 @@ it.each([
   ["compare", `${ONE}`],
   ["compare-quick", `${ONE} --quick --members 3 --round-trip 5 --rate 10 --tls`],
   ["compare-sweep", `${ONE} --value-size 65536,256`],
-  ["large", `large ${ONE}`],
-  ["large-data", `large ${ONE} --data kubernetes --updates 2`],
-  ["kubernetes", `kubernetes ${ONE}`],
   ["advise", "advise --no-etcd --engines leveldb,lmdb"],
   [
     "advise-quick",

@@ -52,13 +52,9 @@ it("does not warn of a repetition that loses no value", async () => {
 });
 
 it.each([
-  ["large --data kubernetes", "--rounds=3 --keys=9 --key-size=20 --value-size=9 --entropy=0"],
-  ["large --data kubernetes", "--processes=2"],
-  ["large", "--size=1GB --phases=list --updates=1 --time-lapse"],
-  ["kubernetes --endpoint a:1", "--engines=lmdb --etcd=a --no-etcd --no-kvorum --scratch-dir=a"],
-  ["kubernetes --endpoint a:1", "--round-trip=2"],
-  ["kubernetes", "--cacert=a --cert=a --key=a --insecure-skip-tls-verify"],
-  ["compare --endpoint a:1", "--engines=lmdb --members=3"],
+  ["compare --endpoint a:1", "--engines=lmdb --etcd=a --no-etcd --no-kvorum --scratch-dir=a"],
+  ["compare --endpoint a:1", "--round-trip=2 --members=3"],
+  ["compare", "--cacert=a --cert=a --key=a --insecure-skip-tls-verify"],
   ["compare", "--user=a:b --no-fill"],
   ["compare --no-kvorum", "--engines=lmdb"],
   ["--endpoint a:1", "--cert=a --key=a"],
@@ -70,18 +66,17 @@ it.each([
   }
 });
 
-it.each([
-  ["compare --no-etcd --etcd a", "--etcd means nothing with --no-etcd"],
-  ["large --processes 2", "--processes means nothing to large"],
-])("refuses %s", async (line, refusal) => {
-  expect((await run(line, parseCommandLine)).refusal).toContain(refusal);
-});
+it.each([["compare --no-etcd --etcd a", "--etcd means nothing with --no-etcd"]])(
+  "refuses %s",
+  async (line, refusal) => {
+    expect((await run(line, parseCommandLine)).refusal).toContain(refusal);
+  },
+);
 
 it.each([
-  "large --rounds 2 --keys 9",
-  "large --data kubernetes --size 1GB --rate 9 --engines lmdb",
-  "kubernetes --tls --engines lmdb --scratch-dir a",
-  "kubernetes --endpoint a:1 --rounds 2 --cacert a --cert a --key a",
+  "replay --size 1GB --rate 9 --engines lmdb",
+  "compare --tls --engines lmdb --scratch-dir a",
+  "compare --endpoint a:1 --rounds 2 --cacert a --cert a --key a",
 ])("accepts %s without a warning", async (line) => {
   expect(await run(`${line}`, parseCommandLine)).toMatchObject({ refusal: undefined, stderr: "" });
 });
@@ -91,7 +86,7 @@ const NO_SERVERS = "--no-etcd --no-kvorum";
 
 it.each([
   ["compare --round-trip 30ms", "--round-trip 30ms is between members: add --members 3"],
-  ["kubernetes --members 3 --round-trip 1000", "--round-trip 1000: must be 0 to 200 ms"],
+  ["compare --members 3 --round-trip 1000", "--round-trip 1000: must be 0 to 200 ms"],
   ["compare --members 3 --round-trip far", '--round-trip "far" is no number'],
 ])("refuses %s", async (line, refusal) => {
   expect(await run(line)).toMatchObject({ refusal });
@@ -163,9 +158,7 @@ it("refuses a certificate or an authority that is no PEM", async () => {
 it.each([
   `compare ${NO_SERVERS} --json`,
   `compare ${NO_SERVERS} --html`,
-  `large ${NO_SERVERS} --html`,
-  `large ${NO_SERVERS} --data kubernetes --json`,
-  "kubernetes --profile none --json",
+  `replay ${NO_SERVERS} --html`,
   "--endpoint a --json",
   "page --from missing.json --html",
 ])("checks the path of %s before it begins", async (line) => {

@@ -4,8 +4,6 @@ import type { Verb } from "./command-line/flags.ts";
 import { checkPaths } from "./command-line/output-paths.ts";
 import { compare } from "./compare.ts";
 import { engines } from "./engines.ts";
-import { kubernetes } from "./kubernetes.ts";
-import { large } from "./large.ts";
 import { page } from "./page.ts";
 import { readme } from "./readme.ts";
 import { replay } from "./replay.ts";
@@ -15,8 +13,6 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
   advise,
   replay,
   engines,
-  large,
-  kubernetes,
   page,
   readme,
 };

@@ -21,10 +21,9 @@ it("compares running servers, which tell themselves what they use", async () => 
       await findEndpoint(access, { name: "old", isReference: true }),
       await findEndpoint(access, { name: address, isReference: false }),
     ];
-    const cleaned: string[] = [];
     const { targets, runs, failures } = await runEndpoints(
       {
-        kind: "kubernetes-load",
+        kind: "compare",
         command: "a test",
         rounds: 1,
         isSecure: false,
@@ -34,7 +33,7 @@ it("compares running servers, which tell themselves what they use", async () => 
         isInterrupted: () => false,
         onStep: () => undefined,
       },
-      { endpoints, clean: async ({ endpoints: [one] }) => void cleaned.push(one!) },
+      { endpoints },
     );
     expect(failures).toEqual([]);
     expect(targets.map(({ name, isReference }) => [name, isReference])).toEqual([
@@ -42,7 +41,6 @@ it("compares running servers, which tell themselves what they use", async () => 
       [address, false],
     ]);
     expect(targets[0]!.version).toMatch(/^3\.\d+\.\d+$/);
-    expect(cleaned).toEqual([address, address, address, address]);
     const total = await endpointUsage(address, undefined);
     for (const { cpuSeconds, rssBytes, result } of runs) {
       expect(result.errors).toEqual({});

@@ -1,18 +1,12 @@
 import type { LoadOptions } from "../load/load-options.ts";
 import { runMetered } from "../workloads/generators/run-metered.ts";
 import type { ComparisonOptions, Session } from "./comparison-session.ts";
-import { fail, inSession, keepRun, orderOf } from "./run-comparison.ts";
+import { inSession, keepRun, orderOf } from "./run-comparison.ts";
 import type { Comparison, RunRecord } from "./run-record.ts";
 import { accessTo, type Endpoint, endpointUsage } from "./servers/endpoint.ts";
 import type { Row } from "./settings.ts";
 import { sumUsage } from "./usage/process-usage.ts";
 import { UsageWatch } from "./usage/usage-watch.ts";
-
-export interface RunningServers {
-  readonly endpoints: readonly Endpoint[];
-  /** Removes what the load has put, before and behind the rows of a round. */
-  readonly clean?: (load: LoadOptions) => Promise<void>;
-}
 
 /**
  * Compares servers that somebody else runs, as `runComparison` does those that it starts: each row on
@@ -20,27 +14,16 @@ export interface RunningServers {
  */
 export function runEndpoints(
   options: ComparisonOptions,
-  { endpoints, clean }: RunningServers,
+  { endpoints }: { readonly endpoints: readonly Endpoint[] },
 ): Promise<Comparison> {
   const rows = options.settings.flatMap((setting) => setting.rows);
   const steps = options.rounds * endpoints.length * rows.length;
   return inSession(options, steps, async (session) => {
     for (let round = 0; round < options.rounds && !options.isInterrupted(); round++) {
       const order = orderOf(endpoints, round);
-      const cleanAll = async (): Promise<void> => {
-        if (clean === undefined) return;
-        for (const endpoint of order) {
-          const run = { name: "clean", target: endpoint.target, round };
-          await loadOf(session, endpoint)
-            .then(clean)
-            .catch((error) => fail(session, error, run));
-        }
-      };
-      await cleanAll();
       for (const row of rows) {
         for (const endpoint of order) await runRow(session, { endpoint, row, round });
       }
-      await cleanAll();
     }
   });
 }

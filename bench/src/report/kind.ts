@@ -18,8 +18,6 @@ export interface Kind {
   html(report: Comparison): Part[];
   /** Replaces what the HTML report's introduction says of servers that take turns. */
   readonly method?: Partial<Method>;
-  /** Its servers and workloads may be measured in separate runs, which then make one report. */
-  readonly isMeasuredInParts?: true;
   /** Its panel in what `--chart` draws. */
   readonly chart?: { readonly title: string; readonly figures: readonly Figure[] };
 }

@@ -2,21 +2,15 @@ import { BenchError } from "../bench-error.ts";
 import type { Comparison } from "../compare/run-record.ts";
 import type { Kind } from "./kind.ts";
 import { ADVISE } from "./kinds/advise.ts";
-import { CLIENT } from "./kinds/client.ts";
 import { COMPARE } from "./kinds/compare.ts";
 import { ENGINES } from "./kinds/engines.ts";
-import { LARGE } from "./kinds/large.ts";
 import { REPLAY } from "./kinds/replay.ts";
-import { STORE_OF_OBJECTS } from "./kinds/store.ts";
 
 /** Every kind of report, by the name that saved reports have. */
 const KINDS = {
   compare: COMPARE,
   // Releases up to 0.3.0 saved their sweeps under this name.
   growth: COMPARE,
-  large: LARGE,
-  kubernetes: STORE_OF_OBJECTS,
-  "kubernetes-load": CLIENT,
   advise: ADVISE,
   replay: REPLAY,
   engines: ENGINES,
@@ -24,7 +18,7 @@ const KINDS = {
 
 export type ReportKind = keyof typeof KINDS;
 
-/** @throws BenchError "USAGE" for a kind of a later release */
+/** @throws BenchError "USAGE" for a kind that was removed, or is of a later release */
 export function kindOf({ kind = "compare" }: Comparison): Kind {
   if (Object.hasOwn(KINDS, kind)) return KINDS[kind as ReportKind];
   const remedy = "use the release that wrote it";

@@ -33,7 +33,6 @@ export const bytes = unit(formatBytes);
 export const microseconds = unit(formatLatency);
 export const milliseconds = unit((ms) => formatLatency(ms * 1000));
 export const perSecond = unit((rate) => `${formatNumber(rate)}/s`, { isLessBetter: false });
-export const percent = unit((share) => `${formatNumber(share * 100)} %`);
 export const times = unit(formatRatio, { isShare: true });
 
 function latency(name: keyof LatencySummary, samplesMin = 1): Quantity {
@@ -74,7 +73,6 @@ export const PEAK_MEMORY = bytes((run) => run.anonymousPeakBytes || undefined);
 export const DISK = bytes((run) => run.diskBytes);
 export const STORE = bytes((run) => run.storeBytes);
 export const WRITTEN = number((run) => run.writeAmplification);
-export const RATE_SHARE: Quantity = { ...percent("rateShare"), isLessBetter: false, isShare: true };
 
 export const COLD = {
   rate: { ...RATE, needsDisk: true },

@@ -104,19 +104,6 @@ const GROWING: Comparison = {
   })),
 };
 
-const LARGE: Comparison = {
-  ...comparison(
-    ["etcd", "kvorum lmdb"].map((target, j) => ({
-      ...run(target, 0, 1000),
-      workload: "fill",
-      rssBytes: 1e8 * (j + 1),
-    })),
-  ),
-  kind: "large",
-  options: { rounds: 1, keys: 1000, valueBytes: 256, secondsPerRun: 1 },
-  workloads: [{ name: "fill", title: "fill" }],
-};
-
 describe("statistics", () => {
   it("medians, spreads and ratios", () => {
     expect(median([3, 1, 2])).toBe(2);
@@ -223,7 +210,6 @@ describe("the report", () => {
   it.each([
     ["a comparison", SLOWING],
     ["growth", GROWING],
-    ["a large store", LARGE],
   ])("closes every element that it opens: %s", (_, report) => {
     const open: string[] = [];
     for (const [, slash, name, rest] of renderHtml(report).matchAll(/<(\/?)(\w+)([^>]*)>/g)) {
@@ -234,8 +220,8 @@ describe("the report", () => {
     expect(open).toEqual([]);
   });
 
-  it("refuses a kind of report that it doesn't know", () => {
-    expect(() => renderHtml({ ...LARGE, kind: "later" })).toThrow("a report of the kind later");
+  it.each(["later", "large", "kubernetes", "kubernetes-load"])("refuses the kind %s", (kind) => {
+    expect(() => renderHtml({ ...SLOWING, kind })).toThrow(`a report of the kind ${kind}: use the`);
   });
 
   it("draws a sweep as curves", () => {
@@ -243,19 +229,13 @@ describe("the report", () => {
     expect(renderHtml(GROWING).match(/<circle/g)).toHaveLength(3 * 2 * 2);
   });
 
-  it("holds a large store against the reference", () => {
-    expect(renderText(LARGE, undefined)).toMatch(/after the fill .* 95 MiB .* 191 MiB\s+2.00x/);
-    expect(renderHtml(LARGE)).toContain("1,000 keys");
-  });
-
   it("writes the README's table, with what the reference is better at and with errors", () => {
-    const text = renderMarkdown([SLOWING, LARGE]);
+    const text = renderMarkdown([SLOWING, GROWING]);
     expect(text).toContain("| work | etcd | lmdb |");
     expect(text).toContain("| put | 500 | 1,500 (3.30x, 2.08-5.24) |");
     expect(text).not.toContain("is ahead");
-    expect(renderMarkdown([LARGE, LARGE])).toContain(
-      "etcd is ahead of every engine in: resident memory",
-    );
+    const behind = roundsOf({ etcd: [200, 201, 199], "kvorum lmdb": [100, 100, 100] });
+    expect(renderMarkdown([behind])).toContain("etcd is ahead of every engine in: put");
     expect(text).not.toContain("Errors");
     const wrong = comparison([run("etcd", 0, 10), run("kvorum lmdb", 0, 20, { odd: 7 })]);
     expect(renderMarkdown([wrong])).toContain("no rate counts: kvorum lmdb: put: odd (7 times)");
@@ -283,13 +263,13 @@ describe("the report", () => {
       ratio: { value: expect.closeTo(Math.sqrt(8)) },
     });
     expect(renderMarkdown([first, second])).toContain("Medians of 2 interleaved rounds in 2 runs");
-    expect(joinReports([first, LARGE])).toEqual([first, LARGE]);
+    expect(joinReports([first, GROWING])).toEqual([first, GROWING]);
     const other = { ...second, options: { ...second.options, keys: 7 } };
     expect(joinReports([first, other])).toEqual([first, other]);
   });
 
-  it.each(["compare", "kubernetes"])("pools no reports of %s from other builds", (kind) => {
-    const first = { ...SLOWING, kind, commit: "0123abc" };
+  it("pools no reports from other builds", () => {
+    const first = { ...SLOWING, commit: "0123abc" };
     for (const change of [{ commit: "4567def" }, { variables: ["ETCD_UNSAFE_NO_FSYNC=true"] }]) {
       expect(joinReports([first, { ...first, ...change }])).toHaveLength(2);
     }
@@ -317,30 +297,6 @@ describe("the report", () => {
       expect(text).toContain("too few rounds");
       expect(text).not.toMatch(/0\.00\d+-\d+/);
     }
-  });
-
-  it("makes one table of the servers and phases of a store that were measured apart", () => {
-    const store = (target: string, rates: Readonly<Record<string, number>>): Comparison => ({
-      ...comparison(
-        Object.entries(rates).map(([workload, rate]) => ({ ...run(target, 0, rate), workload })),
-      ),
-      kind: "kubernetes",
-      options: { data: "1 GB", tookSeconds: 60 },
-      targets: [{ name: target, isReference: target === "etcd" }],
-      workloads: Object.keys(rates).map((name) => ({ name, title: name })),
-    });
-    const [joined, more] = joinReports([
-      store("etcd", { fill: 100, range: 10 }),
-      store("kvorum lmdb", { fill: 150, range: 30 }),
-      store("kvorum lmdb", { fill: 200, list: 5 }),
-    ]);
-    expect(more).toBeUndefined();
-    expect(joined!.options.tookSeconds).toBe(180);
-    expect(joined!.workloads.map(({ name }) => name)).toEqual(["fill", "range", "list"]);
-    expect(renderMarkdown([joined!])).toContain("| fill | 100 B/s | 200 B/s (2.00x) |");
-    expect(renderMarkdown([joined!])).toContain("| range of one pod | 10/s | 30/s (3.00x) |");
-    expect(renderMarkdown([joined!])).toContain("1 GB, one server at a time");
-    expect(renderHtml(joined!)).toContain("Its changes are those of a running cluster");
   });
 
   it("says nothing of a run in which no call got a response", () => {

@@ -102,7 +102,6 @@ const LOAD = {
   keyBytes: 16,
   valueBytes: 256,
 };
-const DISTURBED = "undisturbedPerSecond undisturbedP99Us rateShare p99Ratio";
 
 const points = (axis: string, curves: readonly string[]) =>
   curves.flatMap((curve) =>
@@ -134,58 +133,6 @@ export const REPORTS = {
     options: { ...LOAD, rounds: 1 },
     targets: SERVERS,
     workloads: [...points("keys", ["fill", "put", "range"]), ...points("connections", ["put"])],
-  }),
-  large: reportOf({
-    kind: "large",
-    options: LOAD,
-    targets: SERVERS,
-    workloads: "fill start restart snapshot-save put-compacting put-defragmenting".split(" "),
-    figures: {
-      start: "readyMs startCpuMs",
-      restart: "readyMs",
-      "snapshot-save": "tookMs snapshotBytes",
-      "put-compacting": DISTURBED,
-      "put-defragmenting": DISTURBED,
-    },
-  }),
-  kubernetes: reportOf({
-    kind: "kubernetes",
-    options: { data: "1 GB of Kubernetes' objects", rounds: 1 },
-    targets: SERVERS,
-    workloads: [
-      "fill restart range list updates compaction-steady compaction",
-      "watched late-watch snapshot crash follower",
-    ].flatMap((names) => names.split(" ")),
-    figures: {
-      fill: "dataBytes",
-      restart: "readyMs cpuMs",
-      updates: "dataBytes longestCompactionMs",
-      "compaction-steady": `${DISTURBED} compactionMs`,
-      compaction: `${DISTURBED} compactionMs dataBytes`,
-      watched: "eventP99Us",
-      "late-watch": "catchUpMs eventsPerSecond",
-      snapshot: "undisturbedP99Us snapshotBytes tookMs",
-      crash: "readyMs",
-      follower: "readyMs cpuMs timesCopy",
-    },
-  }),
-  "kubernetes-load": reportOf({
-    kind: "kubernetes-load",
-    options: { data: "200 nodes, 6,000 pods", rounds: 2, ratePerSecond: 1500 },
-    targets: SERVERS,
-    workloads: [
-      "create",
-      "update",
-      "update-watched",
-      "update-watched: event",
-      "update-shared",
-      "update-shared: event",
-      "list",
-      "list-stream",
-      "get",
-      { name: "steady", family: "At a steady rate" },
-      { name: "steady: event", family: "At a steady rate" },
-    ],
   }),
   advise: reportOf({
     kind: "advise",

@@ -1,5 +1,4 @@
 import { etcdserverpb } from "@kvorum/api";
-import { BenchError } from "../bench-error.ts";
 import { callOnce } from "../load/call-once.ts";
 import { connectAll } from "../load/connect-all.ts";
 import type { User } from "../load/load-options.ts";
@@ -83,29 +82,10 @@ export class RpcClient {
     return AuthenticateResponse.decode(await this.#call("Auth/Authenticate", bytes)).token;
   }
 
-  /** @returns its id */
-  async addLearner(peerUrl: string): Promise<bigint> {
-    const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
-    const bytes = MemberAddRequest.encode({ peerURLs: [peerUrl], isLearner: true }).finish();
-    const { member } = MemberAddResponse.decode(await this.#call("Cluster/MemberAdd", bytes));
-    if (member === undefined) throw new BenchError("CHECK", "the added member was not named");
-    return member.ID;
-  }
-
   /** The peer URLs of all members, as the one that is asked knows them. */
   async peerUrls(): Promise<string[]> {
     const bytes = await this.#call("Cluster/MemberList", Buffer.alloc(0));
     return etcdserverpb.MemberListResponse.decode(bytes).members.flatMap((one) => one.peerURLs);
-  }
-
-  async removeMember(id: bigint): Promise<void> {
-    const bytes = etcdserverpb.MemberRemoveRequest.encode({ ID: id }).finish();
-    await this.#call("Cluster/MemberRemove", bytes);
-  }
-
-  async promote(id: bigint): Promise<void> {
-    const bytes = etcdserverpb.MemberPromoteRequest.encode({ ID: id }).finish();
-    await this.#call("Cluster/MemberPromote", bytes);
   }
 
   #call(method: string, bytes: Uint8Array): Promise<Buffer> {

@@ -13,14 +13,10 @@ export interface ServerControl {
   readonly backend: string | undefined;
   /** Stops the server as an operator does and starts it on the same data. */
   restart(): Promise<StartCost>;
-  /** The same after a SIGKILL. */
-  crash(): Promise<StartCost>;
   /** Starts another server on an empty directory, and ends it when it has responded. */
   startEmpty(): Promise<StartCost>;
   /** Restores a snapshot file into a new data directory and starts a server on it. */
   restore(file: string): Promise<RestoredServer>;
-  /** Starts a second member with nothing. Once that has stopped, the server has no quorum. */
-  addFollower(): Promise<Follower>;
 }
 
 export interface StartCost {
@@ -28,13 +24,6 @@ export interface StartCost {
   readonly readyMs: number;
   /** Processor time until then; NaN where the system does not tell. */
   readonly cpuMs: number;
-}
-
-export interface Follower extends StartCost {
-  readonly endpoint: string;
-  /** How long it took, beforehand, to copy the leader's store files and sync them to the disk. */
-  readonly copyMs: number;
-  stop(): Promise<void>;
 }
 
 export interface RestoredServer {
@@ -67,10 +56,7 @@ export interface Team {
   meet(): Promise<void>;
 }
 
-/**
- * A thing to measure. The phases of `large --data` and `kubernetes` and the steps of `engines` are
- * workloads too, each with a context of its own.
- */
+/** A thing to measure. The steps of `engines` are workloads too, with a context of their own. */
 export interface Workload<Context = WorkloadContext, Result = LoadResult> {
   /** As on the command line. */
   readonly name: string;

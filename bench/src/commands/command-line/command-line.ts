@@ -27,6 +27,10 @@ export interface CommandLine {
 
 const TABLE: Readonly<Record<string, Flag>> = FLAGS;
 
+const REPLACEMENT =
+  ". For the load of Kubernetes use replay, for a large cluster replay --size 20GB, and for many " +
+  "keys of one size compare --keys 1000000";
+
 /**
  * Refuses a flag that would have no effect, and warns of one that is repeated.
  * @returns undefined if it has printed the help or the version
@@ -39,7 +43,8 @@ export function parseCommandLine(args: readonly string[]): CommandLine | undefin
   const verb = VERBS.find((known) => known === words[0])!;
   // With --help, commander would print the general help for a command that is gone.
   if (verb === undefined && !words[0]!.startsWith("-")) {
-    throw usage(`${words[0]} is no command; there are: ${VERBS.join(", ")}`);
+    const instead = ["large", "kubernetes"].includes(words[0]!) ? REPLACEMENT : "";
+    throw usage(`${words[0]} is no command; there are: ${VERBS.join(", ")}${instead}`);
   }
   refuseRunningServer(verb, words);
   const given: Record<string, string | string[] | true> = {};

@@ -45,6 +45,8 @@ describe("the command line", () => {
   it.each([
     [["--nothing"], "unknown option '--nothing'"],
     [["paint", "--help"], "paint is no command; there are: compare"],
+    [["large", "--size", "1GB"], "replay --size 20GB"],
+    [["kubernetes"], "use replay"],
     [["compare", "put"], "too many arguments"],
     [["--json", "--quick"], "--json needs a value"],
     [["engines", "--rate", "5"], "unknown option '--rate'"],
@@ -61,7 +63,7 @@ describe("the command line", () => {
     expect(faultOf(() => roundsOf({ rounds: "0" }))).toContain("--rounds 0");
   });
 
-  it.each(["large", "large --data kubernetes", "advise --quick", "compare --quick"])(
+  it.each(["replay", "advise --quick", "compare --quick"])(
     "names in the help every default that %s uses",
     (line) => {
       const { verb, flags, given } = parseCommandLine(line.split(" "))!;

@@ -1,6 +1,5 @@
 import { ENGINE_NAMES } from "@kvorum/backends";
 import { PREFERENCES } from "../../advise/measures.ts";
-import { OPTIONAL_PHASE_NAMES, USUAL_PHASE_NAMES } from "../../large/phases.ts";
 import { DEFAULT_LOAD } from "../../load/load-options.ts";
 
 /**
@@ -8,20 +7,11 @@ import { DEFAULT_LOAD } from "../../load/load-options.ts";
  * table to commander.
  */
 
-export const VERBS = [
-  "compare",
-  "large",
-  "kubernetes",
-  "page",
-  "readme",
-  "advise",
-  "replay",
-  "engines",
-] as const;
+export const VERBS = ["compare", "page", "readme", "advise", "replay", "engines"] as const;
 export type Verb = (typeof VERBS)[number];
 
 /** Flags that give a command other defaults. */
-export const VARIANTS = ["quick", "data"] as const;
+export const VARIANTS = ["quick"] as const;
 
 /** The most specific entry counts, also where it is undefined. */
 type ByCommand<T> = Partial<Record<"all" | Verb | `${Verb} --${(typeof VARIANTS)[number]}`, T>>;
@@ -50,25 +40,19 @@ export interface Mode {
 const withFlag = (given: string, why = ""): Mode => ({ given, where: `with --${given}${why}` });
 
 const SNAPSHOT = withFlag("snapshot", ", whose keys and values are used");
-const DATA = withFlag("data");
 const ENDPOINT = withFlag("endpoint", ", which starts no server");
-const NO_DATA: Mode = { missing: "data", where: "without --data kubernetes" };
 const NO_ENDPOINT: Mode = {
   missing: "endpoint",
   where: "without --endpoint",
 };
 
-const COMPARING = ["compare", "large"] as const;
-const STARTING = [...COMPARING, "kubernetes"] as const;
-const REPORTING = [...STARTING, "advise", "replay", "engines"] as const;
-const LOADING = [...COMPARING, "advise"] as const;
+const REPORTING = ["compare", "advise", "replay", "engines"] as const;
+const LOADING = ["compare", "advise"] as const;
 
-const STARTED = { verbs: STARTING, ignored: [ENDPOINT] };
-const CONTENDING = { ...STARTED, verbs: [...STARTING, "advise", "replay"] } as const;
-const RUNNING = { verbs: ["compare", "kubernetes"], ignored: [NO_ENDPOINT] } as const;
-const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT, DATA] } as const;
-const OBJECTS = { verbs: ["large"], ignored: [NO_DATA] } as const;
-const CLUSTER = { value: "N", verbs: ["kubernetes"] } as const;
+const STARTED = { verbs: ["compare"], ignored: [ENDPOINT] } as const;
+const CONTENDING = { ...STARTED, verbs: ["compare", "advise", "replay"] } as const;
+const RUNNING = { verbs: ["compare"], ignored: [NO_ENDPOINT] } as const;
+const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT] } as const;
 
 const SELECTION = {
   snapshot: {
@@ -93,13 +77,10 @@ const SELECTION = {
   },
   workloads: {
     value: "LIST",
-    verbs: ["compare", "kubernetes"],
-    help: {
-      all:
-        "names from the list below, ycsb for A to F, or mixes such as put:30+range:70 (default: " +
-        "all but YCSB; put,range in a sweep)",
-      kubernetes: "names from the list below (default: all)",
-    },
+    verbs: ["compare"],
+    help:
+      "names from the list below, ycsb for A to F, or mixes such as put:30+range:70 (default: " +
+      "all but YCSB; put,range in a sweep)",
   },
   rounds: {
     value: "N",
@@ -107,7 +88,6 @@ const SELECTION = {
     help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
     // Rounds count for more than their length: five halve the interval of three.
     defaults: {
-      all: 1,
       compare: 5,
       "compare --quick": 1,
       advise: 5,
@@ -115,7 +95,6 @@ const SELECTION = {
       "replay --quick": 3,
       engines: 5,
     },
-    ignored: [DATA],
   },
   quick: {
     verbs: ["compare", "advise", "replay"],
@@ -156,16 +135,15 @@ const SERVERS = {
     ignored: [ENDPOINT, withFlag("no-etcd")],
   },
   "no-etcd": { ...CONTENDING, help: "measure only Kvorum" },
-  "no-kvorum": { ...STARTED, verbs: [...STARTING, "replay"], help: "measure only etcd" },
+  "no-kvorum": { ...STARTED, verbs: ["compare", "replay"], help: "measure only etcd" },
   members: {
     value: "LIST",
-    verbs: ["compare", "kubernetes", "advise", "replay"],
+    verbs: ["compare", "advise", "replay"],
     help: {
       compare:
         "cluster sizes: 1, 3 or 1,3. With 3, each workload runs at the leader and again at a " +
         "follower, those that restart or restore a server are left out, and fewer run by default",
       advise: "cluster sizes: 1, 3 or 1,3",
-      kubernetes: "cluster size, 1 or 3; the client uses the members round-robin",
       replay: "cluster size, 1 or 3; the load is spread over the members",
     },
     defaults: { all: 1 },
@@ -174,7 +152,6 @@ const SERVERS = {
   "round-trip": {
     ...STARTED,
     value: "MS",
-    verbs: ["compare", "kubernetes"],
     help: "simulated round-trip time between the members (default 0)",
   },
   tls: {
@@ -205,7 +182,6 @@ const RUNNING_SERVERS = {
   },
   "no-fill": {
     ...RUNNING,
-    verbs: ["compare"],
     help: "skip writing the keys first, because they already exist",
   },
   cacert: {
@@ -241,8 +217,6 @@ const STORED = {
     defaults: {
       all: DEFAULT_LOAD.keyCount,
       "compare --quick": 10_000,
-      large: 1_000_000,
-      "large --data": undefined,
       "advise --quick": 25_000,
       engines: 50_000,
     },
@@ -257,9 +231,8 @@ const STORED = {
   "value-size": {
     ...GENERATED,
     value: "BYTES",
-    verbs: [...STARTING, "advise", "engines"],
-    help: { all: "size of a value", kubernetes: "size of a pod" },
-    defaults: { all: DEFAULT_LOAD.valueBytes, kubernetes: undefined },
+    help: "size of a value",
+    defaults: { all: DEFAULT_LOAD.valueBytes },
   },
   entropy: {
     ...GENERATED,
@@ -267,58 +240,25 @@ const STORED = {
     help: "incompressible fraction of a value, 0 to 1",
     defaults: { all: DEFAULT_LOAD.entropy },
   },
-  profile: {
-    ...CLUSTER,
-    value: "NAME",
-    help: "quick, small or large: 20, 200 or 5,000 nodes",
-    defaults: { all: "small" },
-  },
-  nodes: { ...CLUSTER, help: "number of nodes" },
-  pods: { ...CLUSTER, help: "number of pods" },
-} as const satisfies Record<string, Flag>;
-
-const STORED_OBJECTS = {
-  data: {
-    value: "kubernetes",
-    verbs: ["large"],
-    help: "pods, nodes, leases, events and others as an API server stores them",
-  },
   size: {
-    ...OBJECTS,
     value: "BYTES",
-    help: "total size of keys and values",
-    defaults: { all: "1GB" },
+    verbs: ["replay"],
+    help: "copy the snapshot's keys until their keys and values have this size, such as 20GB",
   },
-  phases: {
-    ...OBJECTS,
-    value: "LIST",
-    help:
-      "phases to run; fill always runs, and the report is written after each. The default is " +
-      `${USUAL_PHASE_NAMES.join(", ")}; only when named: ${OPTIONAL_PHASE_NAMES.join(", ")}`,
-  },
-  updates: {
-    ...OBJECTS,
-    value: "MINUTES",
-    help: "update and compact once a minute for this long, then measure disk and memory",
-  },
-  "time-lapse": { ...OBJECTS, help: "run those as fast as the server accepts them" },
 } as const satisfies Record<string, Flag>;
 
 const LOAD = {
   seconds: {
     value: "S",
-    verbs: [...LOADING, "kubernetes", "replay"],
+    verbs: [...LOADING, "replay"],
     help: {
       all: "measured time of a run",
-      kubernetes: "length of the steady phase",
       replay: "length of a run; at full speed all servers make the writes that etcd would, roughly",
     },
     defaults: {
       all: DEFAULT_LOAD.seconds,
       "compare --quick": 0.7,
       compare: 2,
-      large: 10,
-      kubernetes: undefined,
       advise: 2,
       replay: 2,
       "advise --quick": 0.6,
@@ -329,12 +269,9 @@ const LOAD = {
     value: "S",
     verbs: [...LOADING, "replay"],
     help: "warm-up time before a run",
-    // In large, the servers come from a restart when the first puts begin.
     defaults: {
       all: DEFAULT_LOAD.warmupSeconds,
       "compare --quick": 0.3,
-      large: 2,
-      "large --data": 1,
       advise: 0.5,
       replay: 2,
       "advise --quick": 0.15,
@@ -345,50 +282,39 @@ const LOAD = {
     value: "N",
     verbs: LOADING,
     help: "client connections",
-    // With --data the load is as wide as that of a few busy API servers.
-    defaults: { all: DEFAULT_LOAD.connections, "large --data": 10 },
+    defaults: { all: DEFAULT_LOAD.connections },
   },
   streams: {
     value: "N",
     verbs: LOADING,
     help: "concurrent requests on each connection",
-    defaults: { all: DEFAULT_LOAD.streams, "large --data": 10 },
+    defaults: { all: DEFAULT_LOAD.streams },
   },
-  workers: { ...CLUSTER, help: "concurrent requests" },
-  watchers: { ...CLUSTER, help: "watches that follow all pods" },
   rate: {
     value: "N",
-    verbs: ["compare", "large", "kubernetes", "advise", "replay"],
+    verbs: ["compare", "advise", "replay"],
     help: {
       all:
         "open loop: requests per second, sent whether or not the server keeps up (default: closed " +
         "loop, in which each request waits for the previous one)",
-      large: "requests per second during defragmentation; everything else is a closed loop",
-      kubernetes: "requests per second in the steady phase",
       advise:
         "your writes per second, at which p99 and CPU time are measured (default 1000, or 200 in " +
         "a replay; less for large values)",
       replay:
         "your writes per second, for the run at a fixed rate (default 200, less for large values)",
     },
-    // At this rate etcd queues every call during a stall of seconds; it refuses those beyond 5,000.
-    defaults: { large: 1000, "large --data": undefined },
   },
   sequential: { verbs: ["compare"], help: "use keys in order, not at random", ignored: [SNAPSHOT] },
   processes: {
     value: "N",
-    verbs: COMPARING,
+    verbs: ["compare"],
     help: "load generator processes that share the connections",
     defaults: { all: DEFAULT_LOAD.processes },
-    ignored: [
-      DATA,
-      withFlag("snapshot", ", which one process reads"),
-      { verb: "large", where: "to large, whose load comes from one process" },
-    ],
+    ignored: [withFlag("snapshot", ", which one process reads")],
   },
   seed: {
     value: "N",
-    verbs: [...LOADING, "kubernetes"],
+    verbs: LOADING,
     help: "random seed",
     defaults: { all: DEFAULT_LOAD.seed },
   },
@@ -396,9 +322,6 @@ const LOAD = {
 
 const reportFiles = (extension: string) => ({
   compare: `bench-report.${extension}`,
-  large: `bench-large.${extension}`,
-  "large --data": `bench-kubernetes.${extension}`,
-  kubernetes: `bench-kubernetes-load.${extension}`,
   advise: `bench-advice.${extension}`,
   replay: `bench-replay.${extension}`,
   engines: `bench-engines.${extension}`,
@@ -464,7 +387,6 @@ export const SECTIONS: Readonly<Record<string, Readonly<Record<string, Flag>>>> 
   "What to measure": SERVERS,
   "Servers that run already": RUNNING_SERVERS,
   Data: STORED,
-  "A cluster's objects instead of keys of one size": STORED_OBJECTS,
   Load: LOAD,
   Report: REPORT,
 };
@@ -474,7 +396,6 @@ export const FLAGS = {
   ...SERVERS,
   ...RUNNING_SERVERS,
   ...STORED,
-  ...STORED_OBJECTS,
   ...LOAD,
   ...REPORT,
 } as const satisfies Record<string, Flag>;

@@ -1,7 +1,5 @@
 import { thisBuild } from "@kvorum/base/node";
 import { Command, Option } from "commander";
-import { clientPhases } from "../../kubernetes/phases.ts";
-import { PROFILES } from "../../kubernetes/profile.ts";
 import { WORKLOADS } from "../../workloads/catalogue.ts";
 import type { Workload } from "../../workloads/workload.ts";
 import { entryFor, type Flag, SECTIONS, VARIANTS, VERBS, type Verb } from "./flags.ts";
@@ -21,19 +19,6 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
       "A list in one flag of the data or the load, such as --value-size 256,4096,65536, is a " +
       "sweep with a plot. With --endpoint it measures servers that run already.",
     workloads: WORKLOADS,
-  },
-  large: {
-    summary: "measures what a store of 1,000,000 keys costs",
-    details:
-      "The table has memory, restart, snapshot, disk, and puts during compaction and " +
-      "defragmentation. With --data, servers run one at a time.",
-  },
-  kubernetes: {
-    summary: "runs the load of a Kubernetes API server through etcd's Go client",
-    details:
-      "The client is built on first use, which needs `go` on PATH and network access. The " +
-      "profile sets the defaults of the data and the load.",
-    workloads: clientPhases(PROFILES.small),
   },
   page: { summary: "renders the HTML page and the table from a saved JSON report" },
   readme: { summary: "writes the tables of a Markdown page from reports", isForMaintainers: true },

@@ -2,7 +2,6 @@ import { existsSync, rmSync } from "node:fs";
 import { BenchError } from "../../bench-error.ts";
 import type { RestoredServer, ServerControl, StartCost } from "../../workloads/workload.ts";
 import { processUsage } from "../usage/process-usage.ts";
-import { addFollower } from "./add-follower.ts";
 import { whilePortsAreTaken } from "./free-ports.ts";
 import { type Host, startMembers } from "./host.ts";
 import { type ServerProcess, startServer } from "./server-process.ts";
@@ -37,11 +36,6 @@ export function controlOf(host: Host): ServerControl {
       await Promise.all(host.members.map((member) => member.stop()));
       return startAgain();
     },
-    async crash() {
-      await Promise.all(host.members.map((member) => member.kill()));
-      return startAgain();
-    },
-    addFollower: () => addFollower(host),
     startEmpty: () => startEmpty(host, `${dataDir}-empty`),
     restore: (file) => restore(host, file, `${dataDir}-restored`),
   };

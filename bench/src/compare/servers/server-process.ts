@@ -47,8 +47,6 @@ export interface StartOptions {
   readonly moreArgs?: readonly string[];
   /** Its place among several members; a cluster of its own unless given. */
   readonly place?: Place;
-  /** Counts as started with its first serializable read, since it serves no others. */
-  readonly isLearner?: boolean;
   /** Sees how much memory it takes, its start included. */
   readonly memory?: MemoryWatch | undefined;
   /** Restored into `dataDir` first. */
@@ -166,7 +164,7 @@ async function restore(
 }
 
 /** The URL of a server's client or peer port. */
-export function urlOf(port: number, identity: Identity | undefined): string {
+function urlOf(port: number, identity: Identity | undefined): string {
   return `${identity === undefined ? "http" : "https"}://127.0.0.1:${port}`;
 }
 
@@ -203,15 +201,13 @@ function peerUrlOf({ proxyPort, peerPort }: Peer, identity: Identity | undefined
 
 /** Whether a read is served, and by this server rather than by one that has taken its port. */
 async function responds(endpoint: string, place: Place, options: StartOptions): Promise<boolean> {
-  const { identity, isLearner = false } = options;
+  const { identity } = options;
   const tls = identity?.client;
   let connection: ClientConnection | undefined;
   try {
     connection = await ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
     const client = new RpcClient(connection);
-    await client.range({ key: Buffer.from("k"), serializable: isLearner });
-    // A learner does not list members.
-    if (isLearner) return (await client.status()).isLearner;
+    await client.range({ key: Buffer.from("k") });
     return (await client.peerUrls()).includes(peerUrlOf(place, identity));
   } catch (error) {
     if (error instanceof BenchError) return false;
