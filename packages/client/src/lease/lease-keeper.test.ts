@@ -15,14 +15,14 @@ afterEach(() => {
 /** A server that renews with the TTLs given, in turn, breaks the stream at "break", or is silent. */
 async function leaseServer(
   steps: readonly (number | "break" | "silence")[],
-  onRenewal = () => {},
+  onRenewal: (id: bigint) => void = () => {},
 ): Promise<string> {
   let asked = 0;
   const { endpoint, stop } = await startFakeServer({
     leaseKeepAlive: (stream) => {
       stream.on("error", () => undefined);
       stream.on("data", ({ ID }: etcdserverpb.LeaseKeepAliveRequest) => {
-        onRenewal();
+        onRenewal(ID);
         const step = steps[Math.min(asked++, steps.length - 1)]!;
         if (step === "break") breakStream(stream);
         else if (step !== "silence")
@@ -42,14 +42,23 @@ function client(endpoint: string, clock?: SimulatedClock): Client {
 
 test("a lease is renewed at a third of its TTL until the server says it is gone", async () => {
   const clock = new SimulatedClock();
-  const { lease } = client(await leaseServer([9, 9, 0]), clock);
+  const asked: bigint[] = [];
+  const { lease } = client(await leaseServer([9, 9, 9, 9, 9, 0], (id) => asked.push(id)), clock);
+  // Requests on the stream keep their order, so the server has seen all before this response.
+  const renewalsSent = async () => {
+    await lease.keepAliveOnce(6n);
+    return asked.filter((id) => id === 5n).length;
+  };
   const renewals = lease.keepAlive(5n)[Symbol.asyncIterator]();
   expect((await renewals.next()).value).toMatchObject({ ID: 5n, TTL: 9 });
   clock.advance(2_999);
-  const second = renewals.next();
+  expect(await renewalsSent()).toBe(1);
   clock.advance(1);
-  expect((await second).value).toMatchObject({ TTL: 9 });
-  clock.advance(3_000);
+  expect(await renewalsSent()).toBe(2);
+  expect((await renewals.next()).value).toMatchObject({ ID: 5n, TTL: 9 });
+  clock.advance(2_999);
+  expect(await renewalsSent()).toBe(2);
+  clock.advance(1);
   expect((await renewals.next()).done).toBe(true);
 });
 
