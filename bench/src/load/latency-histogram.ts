@@ -1,9 +1,12 @@
-import {
-  build,
-  decodeFromCompressedBase64,
-  encodeIntoCompressedBase64,
-  type Histogram,
-} from "hdr-histogram-js";
+import { createHistogram, importHistogram } from "node:perf_hooks";
+
+// Node 26.15 has these, but @types/node 26.6 lacks them.
+declare module "node:perf_hooks" {
+  interface Histogram {
+    export(): Uint8Array;
+  }
+  function importHistogram(bytes: Uint8Array): RecordableHistogram;
+}
 
 /** The longest latency told apart, in microseconds: ten minutes. */
 const LATENCY_MAX_US = 600_000_000;
@@ -38,41 +41,33 @@ export interface CurvePoint {
  * right to 0.1 % however far out it lies, and histograms of many processes add up without loss.
  */
 export class LatencyHistogram {
-  readonly #histogram: Histogram;
-
-  constructor() {
-    this.#histogram = build({
-      bitBucketSize: 32,
-      lowestDiscernibleValue: 1,
-      highestTrackableValue: LATENCY_MAX_US,
-      numberOfSignificantValueDigits: 3,
-    });
-  }
+  readonly #histogram = createHistogram({ lowest: 1, highest: LATENCY_MAX_US, figures: 3 });
 
   /** @param latencyMs negative counts as 0, what is beyond ten minutes as ten minutes */
   record(latencyMs: number): void {
     const us = Math.round(latencyMs * 1000);
-    this.#histogram.recordValue(Math.max(0, Math.min(us, LATENCY_MAX_US)));
+    this.#histogram.record(Math.max(0, Math.min(us, LATENCY_MAX_US)));
   }
 
   get count(): number {
-    return this.#histogram.totalCount;
+    return this.#histogram.count;
   }
 
   /** The latency that `fraction` of the requests did not exceed, in microseconds. */
   percentileUs(fraction: number): number {
-    return this.#histogram.getValueAtPercentile(fraction * 100);
+    // Node refuses the percentile 0.
+    return this.#histogram.percentile(Math.max(fraction * 100, Number.EPSILON));
   }
 
   summary(): LatencySummary {
     return {
-      count: this.#histogram.totalCount,
+      count: this.#histogram.count,
       meanUs: this.count === 0 ? 0 : this.#histogram.mean,
       p50Us: this.percentileUs(0.5),
       p90Us: this.percentileUs(0.9),
       p99Us: this.percentileUs(0.99),
       p999Us: this.percentileUs(0.999),
-      maxUs: this.#histogram.maxValue,
+      maxUs: this.#histogram.max,
     };
   }
 
@@ -94,11 +89,11 @@ export class LatencyHistogram {
 
   /** Everything in it, as text for another process; `addText` takes it. */
   toText(): string {
-    return encodeIntoCompressedBase64(this.#histogram);
+    return this.#histogram.export().toBase64();
   }
 
   addText(text: string): void {
-    this.#histogram.add(decodeFromCompressedBase64(text, 32));
+    this.#histogram.add(importHistogram(Uint8Array.fromBase64(text)));
   }
 }
 

@@ -43,6 +43,13 @@ describe("LatencyHistogram", () => {
     expect(one!.curve()).toEqual(both!.curve());
   });
 
+  it("reports zeros while it is empty", () => {
+    const histogram = new LatencyHistogram();
+    histogram.addText(new LatencyHistogram().toText());
+    expect(new Set(Object.values(histogram.summary()))).toEqual(new Set([0]));
+    expect(histogram.percentileUs(0)).toBe(0);
+  });
+
   it("keeps what lies beyond its bounds at the bounds", () => {
     const histogram = new LatencyHistogram();
     histogram.record(-1);
