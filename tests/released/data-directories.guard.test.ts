@@ -27,6 +27,9 @@ test.each([
   ["5fba993", "lmdb", 1],
   ["5fba993", "leveldb", 1],
   ["5fba993", "sqlite", 2],
+  ["909ba1b", "lmdb", 1],
+  ["909ba1b", "leveldb", 1],
+  ["909ba1b", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const dataDir = join(unpack(`${commit}-${engine}.tar.xz`), "old");
@@ -39,12 +42,12 @@ test.each([
   }
 });
 
-test("the encrypted backup of a directory of 5fba993 is restored whole", async () => {
-  const backup = join(unpack("5fba993-lmdb.backup.txz"), "backup");
+test.each(["5fba993", "909ba1b"])("an encrypted backup of %s is restored whole", async (commit) => {
+  const backup = join(unpack(`${commit}-lmdb.backup.txz`), "backup");
   const dataDir = join(backup, "old");
   const source = [`file://${join(backup, "archive")}`, "--backup-key-file", join(backup, "key")];
   await backupJson("restore", ...source, "--data-dir", dataDir, "--bump-revision=0");
-  await expectContent("5fba993-lmdb.expect", { dataDir, backend: "lmdb", start: "first" });
+  await expectContent(`${commit}-lmdb.expect`, { dataDir, backend: "lmdb", start: "first" });
 });
 
 const beside = (name: string) => fileURLToPath(new URL(name, import.meta.url));
