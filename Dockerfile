@@ -2,7 +2,7 @@
 #   npm run release && docker build -t kvorum .
 #   docker run -p 2379:2379 -v kvorum:/var/lib/kvorum kvorum
 # The target `etcd` replaces etcd's own image:
-#   docker build --target etcd -t etcd:3.7.1-kvorum.1 .
+#   docker build --target etcd -t etcd:3.7.5-kvorum.1 .
 
 # The binaries need glibc 2.34 or later and libstdc++, which this has. Node also needs libatomic.
 FROM debian:bookworm-slim AS commands

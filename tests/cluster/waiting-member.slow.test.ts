@@ -31,7 +31,7 @@ test("a member without a quorum is alive and not ready, and says why", async () 
   const { cluster, member, bootstrap, ask } = await startAlone();
   try {
     await expect.poll(() => member.log).toContain("serving peer traffic");
-    // All as etcd 3.7.1 responds.
+    // All as etcd 3.7.5 responds.
     expect(await ask("/livez")).toEqual([200, "ok\n"]);
     expect(await ask("/health?serializable=true")).toEqual([200, '{"health":"true","reason":""}']);
     expect(await ask("/health")).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}\n']);

@@ -158,7 +158,7 @@ describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engine)
     expect(await ctl("get", "c", `--rev=${at}`, "--print-value-only")).toBe("19\n");
     expect(await ctl("defrag")).toContain("Finished defragmenting etcd member");
     expect(await ctl("endpoint", "health")).toMatch(/is healthy|^$/);
-    expect(await ctl("endpoint", "status")).toContain("3.7.1");
+    expect(await ctl("endpoint", "status")).toContain("3.7.5");
     expect(await ctl("member", "list")).toContain("started, default");
     expect(await ctl("alarm", "list")).toBe("");
   });

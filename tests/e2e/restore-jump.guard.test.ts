@@ -63,7 +63,7 @@ test("only a restore without flags jumps, and changes the cluster id", async () 
     ]);
   });
   const words = ["snapshot", "restore", file];
-  // Source: etcdutl 3.7.1, with its default name, URL and token.
+  // Source: etcdutl 3.7.5, with its default name, URL and token.
   const clusterId = 0xcdf818194e3a8c32n;
   for (const flag of ["--bump-revision=0", "--mark-compacted=false"])
     expect(await restored([...words, flag])).toMatchObject({ revision: 3, old: "old", clusterId });

@@ -35,7 +35,7 @@ const isBefore37 = etcd !== undefined && releaseOf(etcd) < 307;
 const needsEtcd = testUnless(whyNot);
 const needs37 = testUnless(isBefore37 ? `${etcd} is older than 3.7` : whyNot);
 
-/** 3.7.1 is 307. */
+/** 3.7.5 is 307. */
 function releaseOf(path: string): number {
   const text = execFileSync(path, ["--version"], { encoding: "utf8" });
   const [, major = 0, minor = 0] = (/(\d+)\.(\d+)\.\d+/.exec(text) ?? []).map(Number);

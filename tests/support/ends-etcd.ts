@@ -2,7 +2,7 @@ import type { etcdserverpb } from "@kvorum/api";
 import type { RandomOp } from "./random-ops.ts";
 
 /**
- * Whether a transaction is one that a real etcd (3.7.1) admits and that may end all its members: a
+ * Whether a transaction is one that a real etcd (3.7.5) admits and that may end all its members: a
  * delete up to the end of all keys, which its check for duplicate keys takes for an empty one, and
  * a put. If the put keeps the value or lease of a key that is gone by then, etcd ends at once; else
  * after a compaction at this very revision, which loses the record, and the next read of the key.

@@ -258,7 +258,7 @@ export class SimulatedMember {
         ) as Record<keyof typeof gates, boolean>,
         stats: () => ({}),
         facts: () => ({
-          serverVersion: "3.7.1",
+          serverVersion: "3.7.5",
           runtimeVersion: process.version,
           memberId: undefined,
           clusterVersion: undefined,

@@ -91,7 +91,7 @@ export interface IntegrityResponse {
 }
 
 export interface MemberStatus {
-  /** The version of etcd's API, such as "3.7.1". */
+  /** The version of etcd's API, such as "3.7.5". */
   readonly version: string;
   readonly sizeBytes: number;
   readonly sizeInUseBytes: number;

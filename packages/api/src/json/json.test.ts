@@ -50,7 +50,7 @@ describe("JsonValues", () => {
     expect(values.heldBytes).toBe(0);
   });
 
-  // Each text as etcd 3.7.1's gateway says it.
+  // Each text as etcd 3.7.5's gateway says it.
   it.each([
     ['{"key":', "unexpected EOF"],
     ["tru", "unexpected EOF"],
@@ -121,7 +121,7 @@ describe("jsonToMessage", () => {
     expect(txn.success.map(({ request }) => request?.$case)).toEqual(["requestPut", "requestTxn"]);
   });
 
-  // Each text as etcd 3.7.1's gateway says it.
+  // Each text as etcd 3.7.5's gateway says it.
   it.each([
     ['{"key":12}', "(line 1:8): invalid value for bytes field key: 12"],
     ['{\n "ä":0, "key":"!!"}', '(line 2:15): invalid value for bytes field key: "!!"'],

@@ -155,7 +155,7 @@ test("members and endpoints are described", async () => {
   expect(await out("endpoint", "status", "--engine", "-w", "json")).toContain('"Engine":"memory"');
   expect(await out("endpoint", "hashkv")).toMatch(/^\S+, \d+, \d+\n$/);
   expect(await out("alarm", "list")).toBe("");
-  expect(await out("version")).toMatch(/^etcdctl version: 3\.7\.1\nAPI version: 3\.7\n/);
+  expect(await out("version")).toMatch(/^etcdctl version: 3\.7\.5\nAPI version: 3\.7\n/);
 });
 
 test("a saved snapshot is whole, named at the end, and can be restored", async () => {

@@ -35,7 +35,7 @@ const status: Results["endpointStatus"] = [
     endpoint: "127.0.0.1:20888",
     response: {
       header,
-      version: "3.7.1",
+      version: "3.7.5",
       dbSize: 20480,
       leader: 457432380771665572n,
       raftIndex: 6,
@@ -71,7 +71,7 @@ function shown<Kind extends ResultKind>(
   return stdout.bytes().toString("latin1");
 }
 
-// The expected texts are what etcdctl 3.7.1 printed for these responses.
+// The expected texts are what etcdctl 3.7.5 printed for these responses.
 
 test("get in every format", () => {
   expect(shown("get", get)).toBe("foo\nbar\n");
@@ -122,14 +122,19 @@ test("member list and endpoint status in every format", () => {
       '"clientURLs":["http://127.0.0.1:20888"]}]}\n',
   );
   expect(shown("endpointStatus", status)).toBe(
-    "127.0.0.1:20888, 6592053a4a806a4, 3.7.1, 3.7.0, 20 kB, 16 kB, 20%, 2.1 GB, true, false, 2, 6, 6, , , false\n",
+    "127.0.0.1:20888, 6592053a4a806a4, 3.7.5, 3.7.0, 20 kB, 16 kB, 20%, 2.1 GB, true, false, 2, 6, 6, , , false\n",
   );
   expect(shown("endpointStatus", status, { format: "json" })).toBe(
     '[{"Endpoint":"127.0.0.1:20888","Status":{"header":{"cluster_id":15855413476075280080,' +
-      '"member_id":457432380771665572,"revision":2,"raft_term":2},"version":"3.7.1","dbSize":20480,' +
+      '"member_id":457432380771665572,"revision":2,"raft_term":2},"version":"3.7.5","dbSize":20480,' +
       '"leader":457432380771665572,"raftIndex":6,"raftTerm":2,"raftAppliedIndex":6,' +
       '"dbSizeInUse":16384,"storageVersion":"3.7.0","dbSizeQuota":2147483648,"downgradeInfo":{}}}]\n',
   );
+});
+
+test("the fields of a status name the term once", () => {
+  const lines = shown("endpointStatus", status, { format: "fields" }).split("\n");
+  expect(lines.filter((line) => line.includes("RaftTerm"))).toEqual(['"RaftTerm" : 2']);
 });
 
 test("a transaction, a lease and a watch", () => {

@@ -180,7 +180,6 @@ function showStatus(list: Results["endpointStatus"], printer: Printer): void {
     line(`"Leader" : ${response.leader}`);
     line(`"IsLearner" : ${response.isLearner}`);
     line(`"RaftIndex" : ${response.raftIndex}`);
-    line(`"RaftTerm" : ${response.raftTerm}`);
     line(`"RaftAppliedIndex" : ${response.raftAppliedIndex}`);
     line(`"Errors" : [${response.errors.join(" ")}]`);
     line(`"Endpoint" : ${goQuote(endpoint)}`);

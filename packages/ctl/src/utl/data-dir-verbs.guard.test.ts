@@ -31,7 +31,7 @@ afterAll(async () => {
 
 test("a restore names the members of the new cluster", () => {
   expect(restored).toMatchObject({ code: 0, out: "" });
-  // Ids and form as of etcdutl 3.7.1 with the same flags.
+  // Ids and form as of etcdutl 3.7.5 with the same flags.
   const line = (id: string, url: string) =>
     'added member\t{"cluster-id": "ef3eb275133df8b7", "local-member-id": "0", ' +
     `"added-peer-id": "${id}", "added-peer-peer-urls": ["${url}"], "added-peer-is-learner": false}`;

@@ -17,7 +17,7 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.stop());
 
-const VERSIONS = { "X-Server-Version": "3.7.1", "X-Min-Cluster-Version": "3.0.0" };
+const VERSIONS = { "X-Server-Version": "3.7.5", "X-Min-Cluster-Version": "3.0.0" };
 const GOOD = { ...VERSIONS, "X-Etcd-Cluster-ID": hexId(TEST_CLUSTER_ID) };
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 
@@ -47,7 +47,7 @@ describe("a stream", () => {
     const response = await ask(url, { method, headers: headers as Record<string, string> });
     expect(response).toMatchObject({ status, body: `${text}\n`, headers: TEXT });
     if (status === 405) expect(response.headers.allow).toBe("GET");
-    else expect(response.headers).toMatchObject({ "x-server-version": "3.7.1" });
+    else expect(response.headers).toMatchObject({ "x-server-version": "3.7.5" });
     if (status !== 405) expect(response.headers["x-etcd-cluster-id"]).toBe("abcde");
   });
 
@@ -214,7 +214,7 @@ describe("other endpoints", () => {
     ["POST", "/members/promote/", 404, "member  not found in cluster\n"],
     ["GET", "/members?a=b", 200, membersText],
     ["POST", "/members/promote/2", 200, membersText],
-    ["GET", "/version", 200, '{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}'],
+    ["GET", "/version", 200, '{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}'],
     ["GET", "/downgrade/enabled", 200, "false"],
   ])("%s %s gets the status %d", async (method, path, status, body) => {
     one.host.memberList = members;
@@ -231,7 +231,7 @@ describe("other endpoints", () => {
   it("tell what is not decided", async () => {
     one.host.version = () => ({ cluster: undefined, storage: undefined });
     const { body } = await ask(`${one.url}/version`, {});
-    expect(body).toBe('{"etcdserver":"3.7.1","etcdcluster":"not_decided","storage":"unknown"}');
+    expect(body).toBe('{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}');
   });
 
   it("give a sign of life", async () => {

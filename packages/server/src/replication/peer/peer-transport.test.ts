@@ -179,7 +179,7 @@ describe("a lost stream", () => {
     const [one, two] = (await startAll(2)) as [TestMember, TestMember];
     const { request } = await import("node:http");
     const headers = {
-      "X-Server-Version": "3.7.1",
+      "X-Server-Version": "3.7.5",
       "X-Min-Cluster-Version": "3.0.0",
       "X-Etcd-Cluster-ID": hexId(TEST_CLUSTER_ID),
       "X-Raft-To": "1",
@@ -347,7 +347,7 @@ describe("without streams", () => {
 
 describe("a peer that stops reading", () => {
   const headers =
-    `X-Server-Version: 3.7.1\r\nX-Min-Cluster-Version: 3.0.0\r\n` +
+    `X-Server-Version: 3.7.5\r\nX-Min-Cluster-Version: 3.0.0\r\n` +
     `X-Etcd-Cluster-ID: ${hexId(TEST_CLUSTER_ID)}\r\nX-Raft-To: 1\r\n`;
 
   async function connectDeaf(one: TestMember, id: bigint): Promise<Socket> {

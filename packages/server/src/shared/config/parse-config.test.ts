@@ -260,7 +260,7 @@ describe("help and version", () => {
     expect(result).toEqual({
       kind: "version",
       text:
-        `etcd Version: 3.7.1\nGit SHA: ${commit}\nGo Version: none (Node.js v20.20.0)\n` +
+        `etcd Version: 3.7.5\nGit SHA: ${commit}\nGo Version: none (Node.js v20.20.0)\n` +
         `Go OS/Arch: linux/amd64\nkvorum Version: ${version}\n`,
     });
   });

@@ -1,7 +1,7 @@
 import { thisBuild } from "@kvorum/base/node";
 
 /** The etcd release whose behaviour this server has; clients and peers compare it. */
-export const etcdVersion = "3.7.1";
+export const etcdVersion = "3.7.5";
 
 /** A cluster version as etcd's log shows it: "3.7" for "3.7.0". */
 export function majorMinor(version: string): string {

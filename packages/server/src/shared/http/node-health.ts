@@ -24,7 +24,7 @@ export interface NodeHealth {
 }
 
 export interface NodeVersions {
-  /** "3.7.1" */
+  /** "3.7.5" */
   readonly server: string;
   /** "3.7.0"; undefined while the cluster has not decided. */
   readonly cluster: string | undefined;

@@ -29,7 +29,7 @@ import {
 
 /** Facts that the metrics have as labels, in lines whose value is 1. */
 export interface NodeFacts extends RepairFacts, ClusterFacts {
-  /** "3.7.1" */
+  /** "3.7.5" */
   readonly serverVersion: string;
   /** "v20.20.0" */
   readonly runtimeVersion: string;

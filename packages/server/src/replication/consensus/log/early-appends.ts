@@ -7,7 +7,7 @@ type Follower = Pick<RawNode, "step" | "term" | "lastIndex" | "termAt">;
  * Passes other members' messages to the core. An append that arrives out of order is held until the
  * log reaches it; Raft tolerates delayed messages.
  *
- * An etcd 3.7.1 leader sends each batch in reverse order (`processMessages` in its
+ * A leader of etcd 3.7 before 3.7.3 sends each batch in reverse order (`processMessages` in its
  * etcdserver/raft.go). Each rejection makes it resend everything, so a follower that is far behind
  * would use one message in hundreds, and never catch up.
  */

@@ -76,7 +76,7 @@ export function senderUrls({ headers }: Exchange["request"]): string[] {
 
 /**
  * Why a posted message must be refused; undefined if it is acceptable. A refusal gets a response
- * with 500, as etcd 3.7.1 does: a 403 would make the sender believe that it was removed.
+ * with 500, as etcd 3.7.5 does: a 403 would make the sender believe that it was removed.
  */
 export function findMessageRefusal(
   { local, host, logger, isStopped }: HandlerParts,
