@@ -17,7 +17,8 @@ for (const name of readdirSync(gen)) {
 
 /**
  * ts-proto refuses an int64 above 2^53-1, which etcd's clients do send. It also makes a bigint for
- * each 64-bit number, and a new empty array for each bytes field of each message.
+ * each 64-bit number, and a new empty array for each bytes field of each message. And it types an
+ * enum as its known values, although any number may arrive.
  */
 function patched(generated) {
   const text = generated
@@ -30,6 +31,7 @@ function patched(generated) {
     )
     .replace(/ *if \(BigInt\.as(?:Int|Uint)N\(64, BigInt\(.*\n.*throw .*\n *}\n/g, "")
     .replace(/(writer\.uint32\(\d+\))\.(u?int64)\(BigInt\((.*)\)\);/g, 'writeNumber($1, "$2", $3);')
+    .replace(/typeof (\w+)\[\s*keyof typeof \1\s*\];\n\nexport namespace [^}]*}/g, "number;")
     .replaceAll("new Uint8Array(0)", "NO_BYTES");
   const used = ["readNumber", "writeNumber"].filter((helper) => text.includes(`${helper}(`));
   const imports = used.length > 0 ? `import { ${used.join(", ")} } from "../int64.ts";\n` : "";

@@ -14,3 +14,4 @@ plugins:
       - useOptionals=none
       - esModuleInterop=true
       - unrecognizedEnum=false
+      - enumsAsLiterals=true

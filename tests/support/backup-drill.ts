@@ -75,8 +75,11 @@ function randomRequest(call: Call, prng: Prng, revision: number): Promise<unknow
 export class Load {
   readonly states: State[] = [];
   readonly #prng = createPrng(seed);
+  readonly cluster: TestCluster;
 
-  constructor(readonly cluster: TestCluster) {}
+  constructor(cluster: TestCluster) {
+    this.cluster = cluster;
+  }
 
   async run(until: { readonly states: number; readonly durationMs?: number }): Promise<void> {
     const [count, endMs] = [

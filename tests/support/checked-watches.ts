@@ -184,7 +184,7 @@ function openWatch({ rpc }: ClusterMember, creates: readonly Create[]) {
 
 function isWanted({ key, rangeEnd, startRevision, filters }: Create, event: Event): boolean {
   const { key: changed, modRevision } = event.kv!;
-  if (modRevision < startRevision || filters.includes(event.type as number)) return false;
+  if (modRevision < startRevision || filters.includes(event.type)) return false;
   const order = Buffer.compare(changed, key);
   if (rangeEnd.length === 0) return order === 0;
   return order >= 0 && (rangeEnd[0] === 0 || Buffer.compare(changed, rangeEnd) < 0);

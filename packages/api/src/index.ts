@@ -41,6 +41,7 @@ export { type Gap, HeaderEncoder, writeRangeChunk, writeResponse } from "./codec
 export { WireError, WireReader } from "./codec/wire-reader.ts";
 export { WireWriter } from "./codec/wire-writer.ts";
 export { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./codec/writes.ts";
+export { enumName } from "./enum-name.ts";
 export { ApiError, type ApiErrorName, apiError, apiErrorName, apiErrorText } from "./errors.ts";
 export * as authpb from "./gen/auth.ts";
 export * as kvorumpb from "./gen/diagnostics.ts";

@@ -29,11 +29,9 @@ export interface Permission {
   rangeEnd: Uint8Array;
 }
 
-export enum Permission_Type {
-  READ = 0,
-  WRITE = 1,
-  READWRITE = 2,
-}
+export const Permission_Type = { READ: 0, WRITE: 1, READWRITE: 2 } as const;
+
+export type Permission_Type = number;
 
 export interface Role {
   name: Uint8Array;

@@ -28,10 +28,9 @@ export interface Event {
   prevKv: KeyValue | undefined;
 }
 
-export enum Event_EventType {
-  PUT = 0,
-  DELETE = 1,
-}
+export const Event_EventType = { PUT: 0, DELETE: 1 } as const;
+
+export type Event_EventType = number;
 
 function createBaseKeyValue(): KeyValue {
   return { key: NO_BYTES, createRevision: 0, modRevision: 0, version: 0, value: NO_BYTES, lease: 0n };

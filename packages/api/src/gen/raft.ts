@@ -13,51 +13,55 @@ const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "raft.proto";
 
-export enum EntryType {
-  EntryNormal = 0,
-  EntryConfChange = 1,
-  EntryConfChangeV2 = 2,
-}
+export const EntryType = { EntryNormal: 0, EntryConfChange: 1, EntryConfChangeV2: 2 } as const;
 
-export enum MessageType {
-  MsgHup = 0,
-  MsgBeat = 1,
-  MsgProp = 2,
-  MsgApp = 3,
-  MsgAppResp = 4,
-  MsgVote = 5,
-  MsgVoteResp = 6,
-  MsgSnap = 7,
-  MsgHeartbeat = 8,
-  MsgHeartbeatResp = 9,
-  MsgUnreachable = 10,
-  MsgSnapStatus = 11,
-  MsgCheckQuorum = 12,
-  MsgTransferLeader = 13,
-  MsgTimeoutNow = 14,
-  MsgReadIndex = 15,
-  MsgReadIndexResp = 16,
-  MsgPreVote = 17,
-  MsgPreVoteResp = 18,
-  MsgStorageAppend = 19,
-  MsgStorageAppendResp = 20,
-  MsgStorageApply = 21,
-  MsgStorageApplyResp = 22,
-  MsgForgetLeader = 23,
-}
+export type EntryType = number;
 
-export enum ConfChangeType {
-  ConfChangeAddNode = 0,
-  ConfChangeRemoveNode = 1,
-  ConfChangeUpdateNode = 2,
-  ConfChangeAddLearnerNode = 3,
-}
+export const MessageType = {
+  MsgHup: 0,
+  MsgBeat: 1,
+  MsgProp: 2,
+  MsgApp: 3,
+  MsgAppResp: 4,
+  MsgVote: 5,
+  MsgVoteResp: 6,
+  MsgSnap: 7,
+  MsgHeartbeat: 8,
+  MsgHeartbeatResp: 9,
+  MsgUnreachable: 10,
+  MsgSnapStatus: 11,
+  MsgCheckQuorum: 12,
+  MsgTransferLeader: 13,
+  MsgTimeoutNow: 14,
+  MsgReadIndex: 15,
+  MsgReadIndexResp: 16,
+  MsgPreVote: 17,
+  MsgPreVoteResp: 18,
+  MsgStorageAppend: 19,
+  MsgStorageAppendResp: 20,
+  MsgStorageApply: 21,
+  MsgStorageApplyResp: 22,
+  MsgForgetLeader: 23,
+} as const;
 
-export enum ConfChangeTransition {
-  ConfChangeTransitionAuto = 0,
-  ConfChangeTransitionJointImplicit = 1,
-  ConfChangeTransitionJointExplicit = 2,
-}
+export type MessageType = number;
+
+export const ConfChangeType = {
+  ConfChangeAddNode: 0,
+  ConfChangeRemoveNode: 1,
+  ConfChangeUpdateNode: 2,
+  ConfChangeAddLearnerNode: 3,
+} as const;
+
+export type ConfChangeType = number;
+
+export const ConfChangeTransition = {
+  ConfChangeTransitionAuto: 0,
+  ConfChangeTransitionJointImplicit: 1,
+  ConfChangeTransitionJointExplicit: 2,
+} as const;
+
+export type ConfChangeTransition = number;
 
 export interface Entry {
   type: EntryType;

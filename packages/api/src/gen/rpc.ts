@@ -15,11 +15,9 @@ const NO_BYTES = new Uint8Array(0);
 
 export const protobufFileName = "rpc.proto";
 
-export enum AlarmType {
-  NONE = 0,
-  NOSPACE = 1,
-  CORRUPT = 2,
-}
+export const AlarmType = { NONE: 0, NOSPACE: 1, CORRUPT: 2 } as const;
+
+export type AlarmType = number;
 
 export interface ResponseHeader {
   clusterId: bigint;
@@ -44,19 +42,13 @@ export interface RangeRequest {
   maxCreateRevision: number;
 }
 
-export enum RangeRequest_SortOrder {
-  NONE = 0,
-  ASCEND = 1,
-  DESCEND = 2,
-}
+export const RangeRequest_SortOrder = { NONE: 0, ASCEND: 1, DESCEND: 2 } as const;
 
-export enum RangeRequest_SortTarget {
-  KEY = 0,
-  VERSION = 1,
-  CREATE = 2,
-  MOD = 3,
-  VALUE = 4,
-}
+export type RangeRequest_SortOrder = number;
+
+export const RangeRequest_SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as const;
+
+export type RangeRequest_SortTarget = number;
 
 export interface RangeResponse {
   header: ResponseHeader | undefined;
@@ -123,20 +115,13 @@ export interface Compare {
   rangeEnd: Uint8Array;
 }
 
-export enum Compare_CompareResult {
-  EQUAL = 0,
-  GREATER = 1,
-  LESS = 2,
-  NOT_EQUAL = 3,
-}
+export const Compare_CompareResult = { EQUAL: 0, GREATER: 1, LESS: 2, NOT_EQUAL: 3 } as const;
 
-export enum Compare_CompareTarget {
-  VERSION = 0,
-  CREATE = 1,
-  MOD = 2,
-  VALUE = 3,
-  LEASE = 4,
-}
+export type Compare_CompareResult = number;
+
+export const Compare_CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2, VALUE: 3, LEASE: 4 } as const;
+
+export type Compare_CompareTarget = number;
 
 export interface TxnRequest {
   compare: Compare[];
@@ -207,10 +192,10 @@ export interface WatchCreateRequest {
   fragment: boolean;
 }
 
-export enum WatchCreateRequest_FilterType {
-  NOPUT = 0,
-  NODELETE = 1,
-}
+export const WatchCreateRequest_FilterType = { NOPUT: 0, NODELETE: 1 } as const;
+
+export type WatchCreateRequest_FilterType =
+  number;
 
 export interface WatchCancelRequest {
   watchId: bigint;
@@ -375,11 +360,9 @@ export interface AlarmRequest {
   alarm: AlarmType;
 }
 
-export enum AlarmRequest_AlarmAction {
-  GET = 0,
-  ACTIVATE = 1,
-  DEACTIVATE = 2,
-}
+export const AlarmRequest_AlarmAction = { GET: 0, ACTIVATE: 1, DEACTIVATE: 2 } as const;
+
+export type AlarmRequest_AlarmAction = number;
 
 export interface AlarmMember {
   memberID: bigint;
@@ -396,11 +379,10 @@ export interface DowngradeRequest {
   version: string;
 }
 
-export enum DowngradeRequest_DowngradeAction {
-  VALIDATE = 0,
-  ENABLE = 1,
-  CANCEL = 2,
-}
+export const DowngradeRequest_DowngradeAction = { VALIDATE: 0, ENABLE: 1, CANCEL: 2 } as const;
+
+export type DowngradeRequest_DowngradeAction =
+  number;
 
 export interface DowngradeResponse {
   header: ResponseHeader | undefined;

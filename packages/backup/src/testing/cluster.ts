@@ -19,7 +19,11 @@ const EFFECTS: Readonly<Record<string, EntryEffect>> = {
 
 /** A state machine for tests: "put" makes a revision, "user" an auth revision. */
 export class ToyStore implements Replica {
-  constructor(readonly entries: string[] = []) {}
+  readonly entries: string[];
+
+  constructor(entries: string[] = []) {
+    this.entries = entries;
+  }
 
   get revision() {
     return 1 + this.entries.filter((entry) => entry.startsWith("put")).length;
@@ -55,11 +59,13 @@ export class TestSite {
   /** Makes each proposal unique. */
   proposals = 0;
   lastMemberId = 0n;
+  readonly target: MemoryTarget;
+  key: BackupKey | undefined;
 
-  constructor(
-    readonly target = new MemoryTarget(),
-    public key: BackupKey | undefined = undefined,
-  ) {}
+  constructor(target = new MemoryTarget(), key: BackupKey | undefined = undefined) {
+    this.target = target;
+    this.key = key;
+  }
 
   get archive() {
     return new Archive(this);
@@ -102,11 +108,12 @@ export class TestCluster {
   /** While true, and `leader` is undefined, a member that makes no backup leads. */
   isLedByEtcd = false;
   term = 0;
+  readonly site: TestSite;
+  readonly log: string[];
 
-  constructor(
-    readonly site: TestSite,
-    readonly log: string[] = [],
-  ) {
+  constructor(site: TestSite, log: string[] = []) {
+    this.site = site;
+    this.log = log;
     this.propose("publish");
   }
 
@@ -195,11 +202,12 @@ export class TestMember {
   floor = 1;
   retained = 0;
   catchUp = async (): Promise<void> => {};
+  readonly cluster: TestCluster;
+  readonly machine: TestMachine;
 
-  constructor(
-    readonly cluster: TestCluster,
-    readonly machine: TestMachine,
-  ) {
+  constructor(cluster: TestCluster, machine: TestMachine) {
+    this.cluster = cluster;
+    this.machine = machine;
     const { site } = cluster;
     const log = (message: string) => this.logged.push(message);
     const { retentionMs } = site;

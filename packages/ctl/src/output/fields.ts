@@ -1,4 +1,4 @@
-import { authpb, etcdserverpb, mvccpb } from "@kvorum/api";
+import { authpb, enumName, etcdserverpb, mvccpb } from "@kvorum/api";
 import { goQuote, hexId } from "@kvorum/base";
 import type { KeyValue, ResponseHeader, TxnResponse } from "@kvorum/client";
 import type { Formatter, Printer } from "./formatter.ts";
@@ -14,7 +14,7 @@ export const fields: Formatter = {
   watch: (response, printer) => {
     showHeader(response.header, printer);
     for (const event of response.events) {
-      printer.line(`"Type" : ${mvccpb.Event_EventType[event.type]}`);
+      printer.line(`"Type" : ${enumName(mvccpb.Event_EventType, event.type)}`);
       if (event.prevKv !== undefined) showPair("Prev", event.prevKv, printer);
       if (event.kv !== undefined) showPair("", event.kv, printer);
     }
@@ -55,7 +55,7 @@ export const fields: Formatter = {
     showHeader(header, printer);
     for (const { memberID, alarm } of alarms) {
       printer.line(`"MemberID" : ${printer.isHex ? hexId(memberID) : memberID}`);
-      printer.line(`"AlarmType" : ${etcdserverpb.AlarmType[alarm]}`);
+      printer.line(`"AlarmType" : ${enumName(etcdserverpb.AlarmType, alarm)}`);
       printer.line("");
     }
   },
@@ -70,7 +70,7 @@ export const fields: Formatter = {
     showHeader(header, printer);
     for (const { permType, key, rangeEnd } of perm) {
       // Go's Println puts a second space.
-      printer.line(`"PermType" :  ${authpb.Permission_Type[permType]}`);
+      printer.line(`"PermType" :  ${enumName(authpb.Permission_Type, permType)}`);
       printer.line(`"Key" : ${goQuote(key)}`);
       printer.line(`"RangeEnd" : ${goQuote(rangeEnd)}`);
     }

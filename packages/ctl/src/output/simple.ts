@@ -1,4 +1,4 @@
-import { etcdserverpb, mvccpb } from "@kvorum/api";
+import { enumName, etcdserverpb, mvccpb } from "@kvorum/api";
 import { hexId } from "@kvorum/base";
 import type { TxnResponse } from "@kvorum/client";
 import type { Formatter, Printer } from "./formatter.ts";
@@ -16,7 +16,7 @@ export const simple: Formatter = {
   txn: showTxn,
   watch: (response, printer) => {
     for (const event of response.events) {
-      printer.line(mvccpb.Event_EventType[event.type]!);
+      printer.line(enumName(mvccpb.Event_EventType, event.type)!);
       if (event.prevKv !== undefined) printPair(event.prevKv, printer);
       if (event.kv !== undefined) printPair(event.kv, printer);
     }
@@ -57,7 +57,7 @@ export const simple: Formatter = {
   alarm: ({ alarms }, { line }) => {
     for (const { memberID, alarm } of alarms) {
       const id = memberID === 0n ? "" : `memberID:${memberID}`;
-      const what = alarm === 0 ? "" : `alarm:${etcdserverpb.AlarmType[alarm]}`;
+      const what = alarm === 0 ? "" : `alarm:${enumName(etcdserverpb.AlarmType, alarm)}`;
       line([id, what].filter((part) => part !== "").join(" "));
     }
   },

@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@kvorum/api";
+import { enumName, etcdserverpb } from "@kvorum/api";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { hexId } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
@@ -20,7 +20,7 @@ export async function warnOfAlarms(io: Io, snapshot: string): Promise<void> {
     if (!bolt.buckets.includes("alarm")) return;
     for await (const { keys } of bolt.scan("alarm")) {
       for (const { alarm, memberID } of keys.map((key) => AlarmMember.decode(key))) {
-        const name = `${AlarmType[alarm] ?? alarm} of member ${hexId(memberID)}`;
+        const name = `${enumName(AlarmType, alarm) ?? alarm} of member ${hexId(memberID)}`;
         const remedy = `${EFFECTS[alarm] ?? "to clear it,"} run "kvorumctl alarm disarm" once it serves`;
         consoleWarning(io, `the restored cluster has the alarm ${name}: ${remedy}`);
       }

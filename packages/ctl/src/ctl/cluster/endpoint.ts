@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@kvorum/api";
+import { enumName, etcdserverpb } from "@kvorum/api";
 import { goDuration, goQuote, parseGoBool } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type Client, ClientError } from "@kvorum/client";
@@ -58,7 +58,7 @@ async function healthOf(context: CtlContext, endpoint: string): Promise<Endpoint
 }
 
 function alarmName({ alarm }: etcdserverpb.AlarmMember): string {
-  return `${alarm === 0 ? "UNKNOWN" : (etcdserverpb.AlarmType[alarm] ?? "UNKNOWN")} `;
+  return `${alarm === 0 ? "UNKNOWN" : (enumName(etcdserverpb.AlarmType, alarm) ?? "UNKNOWN")} `;
 }
 
 const status = ctlVerb({

@@ -1,4 +1,4 @@
-import { mvccpb } from "@kvorum/api";
+import { enumName, mvccpb } from "@kvorum/api";
 import { goQuote } from "@kvorum/base";
 import { ClientError, type WatchEvent, type Watcher, type WatchResponse } from "@kvorum/client";
 import { CtlError, errorText, failure } from "../../cli/ctl-error.ts";
@@ -45,7 +45,7 @@ interface Run {
 async function runAtEvent(context: CtlContext, { command, response, event }: Run): Promise<void> {
   const fault = await runCommand(context, command, {
     ETCD_WATCH_REVISION: String(response.header.revision),
-    ETCD_WATCH_EVENT_TYPE: goQuote(mvccpb.Event_EventType[event.type]!),
+    ETCD_WATCH_EVENT_TYPE: goQuote(enumName(mvccpb.Event_EventType, event.type)!),
     ETCD_WATCH_KEY: goQuote(event.kv?.key ?? ""),
     ETCD_WATCH_VALUE: goQuote(event.kv?.value ?? ""),
   });

@@ -226,12 +226,13 @@ class MemoryRequest extends EventEmitter {
   readonly method = "POST";
   readonly socket = { readable: true };
   isPaused = false;
+  readonly url: string;
+  readonly headers: HttpRequest["headers"];
 
-  constructor(
-    readonly url: string,
-    readonly headers: HttpRequest["headers"],
-  ) {
+  constructor(url: string, headers: HttpRequest["headers"]) {
     super();
+    this.url = url;
+    this.headers = headers;
   }
 
   pause(): void {

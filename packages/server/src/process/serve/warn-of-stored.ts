@@ -1,4 +1,4 @@
-import { etcdserverpb } from "@kvorum/api";
+import { enumName, etcdserverpb } from "@kvorum/api";
 import { hexId, utf8Text } from "@kvorum/base";
 import type { Config } from "../../shared/config/config.ts";
 import { flagNamed } from "../../shared/config/flags.ts";
@@ -11,7 +11,10 @@ import type { Member } from "../member/member.ts";
  */
 export function warnOfStored({ id, cluster, store }: Member, config: Config, logger: Logger): void {
   for (const { alarm, memberID } of store.alarms.list()) {
-    logger.warn(ALARM, { alarm: etcdserverpb.AlarmType[alarm], "member-id": hexId(memberID) });
+    logger.warn(ALARM, {
+      alarm: enumName(etcdserverpb.AlarmType, alarm),
+      "member-id": hexId(memberID),
+    });
   }
   for (const { name, keyPermission } of store.auth.records.roles()) {
     const hasEmptyKey = keyPermission.some(({ key }) => key.length === 0);

@@ -198,7 +198,7 @@ test("under CORRUPT whatever touches keys and leases is refused, alarms and memb
 });
 
 describe("alarms", () => {
-  const list = (type = AlarmType.NONE) => applier.apply(alarm(Action.GET, type));
+  const list = (type: number = AlarmType.NONE) => applier.apply(alarm(Action.GET, type));
 
   test("are raised once, listed by type, and disarmed", () => {
     const noSpace = { memberID: 7n, alarm: AlarmType.NOSPACE };

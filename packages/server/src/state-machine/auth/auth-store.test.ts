@@ -52,7 +52,7 @@ const addUser = (name: string) => {
   return { authUserAdd: { name, password: "", options: undefined, hashedPassword } };
 };
 const grantRole = (user: string, role: string) => ({ authUserGrantRole: { user, role } });
-const grant = (name: string, key: string, rangeEnd = "", permType = READ) => ({
+const grant = (name: string, key: string, rangeEnd = "", permType: number = READ) => ({
   authRoleGrantPermission: {
     name,
     perm: { permType, key: Buffer.from(key), rangeEnd: Buffer.from(rangeEnd) },

@@ -1,4 +1,4 @@
-import { type ApiErrorName, authpb, type etcdserverpb } from "@kvorum/api";
+import { type ApiErrorName, authpb, enumName, type etcdserverpb } from "@kvorum/api";
 import { compareBytes, equalBytes, lastingCopy, utf8, utf8Text } from "@kvorum/base";
 import type { Logger } from "../../shared/observe/logger.ts";
 import { ROOT } from "./auth-info.ts";
@@ -66,7 +66,7 @@ export class RoleChanges {
     this.#auth.changed();
     this.#logger.info("granted/updated a permission to a user", {
       "user-name": name,
-      "permission-name": authpb.Permission_Type[permType] ?? "",
+      "permission-name": enumName(authpb.Permission_Type, permType) ?? "",
       key: utf8Text(perm.key),
       "range-end": utf8Text(perm.rangeEnd),
     });

@@ -76,15 +76,14 @@ export class LocalSizes {
   readonly #least: number;
   /** Payload bytes per overflow page. */
   readonly overflowBytes: number;
+  readonly usableBytes: number;
 
   /**
    * @param usableBytes the page size without the reserved bytes
    * @param whole the largest local payload. Default: that of a table without a rowid
    */
-  constructor(
-    readonly usableBytes: number,
-    whole = Math.floor(((usableBytes - 12) * 64) / 255) - 23,
-  ) {
+  constructor(usableBytes: number, whole = Math.floor(((usableBytes - 12) * 64) / 255) - 23) {
+    this.usableBytes = usableBytes;
     this.whole = whole;
     this.#least = Math.floor(((usableBytes - 12) * 32) / 255) - 23;
     this.overflowBytes = usableBytes - OVERFLOW_HEADER_BYTES;

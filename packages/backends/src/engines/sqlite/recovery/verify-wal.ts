@@ -178,8 +178,10 @@ export class WalPages {
   #pending: number[] = [];
   /** The store's page count after the last commit; 0 without one. */
   #pageCount = 0;
+  readonly pageBytes: number;
 
-  constructor(readonly pageBytes: number) {
+  constructor(pageBytes: number) {
+    this.pageBytes = pageBytes;
     this.#lockPage = lockPageOf(pageBytes);
   }
 
