@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import { WORKSPACE_ENTRIES } from "./scripts/package/workspace-entries.mjs";
+import { retireOutdatedBundle } from "./scripts/package/state.mjs";
 import { DEADLINE_MS } from "./tests/support/deadline.ts";
 import { ListSkips } from "./tests/support/list-skips.ts";
 import { SlowestFirst } from "./tests/support/slowest-first.ts";
@@ -24,6 +24,10 @@ for (const [variable, folder] of Object.entries({
   if (existsSync(built)) process.env[variable] ||= built;
 }
 
+retireOutdatedBundle();
+// Threads and children then strip the types of a file once, and not at each start.
+process.env.NODE_COMPILE_CACHE ??= `${here}.kvorum/compile-cache`;
+
 const tier = process.env.KVORUM_TEST_TIER;
 const leftOut = filesLeftOut(process.env);
 /** A reporter, because this file itself is evaluated once for each project. */
@@ -36,16 +40,11 @@ const skippedFiles = {
 };
 
 /**
- * Tests run against the sources; workers and executables come from the build that precedes them.
+ * Tests, their workers and their children run the sources. Executables run the bundle, which starts
+ * faster, unless it is outdated.
  * No test is retried: a write that is lost once is a fault.
  */
 export default defineConfig({
-  resolve: {
-    alias: [...WORKSPACE_ENTRIES].map(([name, source]) => ({
-      find: new RegExp(`^${name}$`),
-      replacement: `${here}${source}.ts`,
-    })),
-  },
   test: {
     projects: [
       { name: "units", include: UNITS, exclude: [...ENGINES, ...ISOLATED] },

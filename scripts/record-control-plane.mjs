@@ -16,7 +16,7 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { brotliCompressSync, constants } from "node:zlib";
-import { writePrivateCopy } from "../bench/dist/snapshot/private-copy.js";
+import { writePrivateCopy } from "../bench/src/snapshot/private-copy.ts";
 
 const { values: flags } = parseArgs({
   options: {

@@ -57,7 +57,7 @@ export async function setup({ rocksdb } = {}) {
 
 /** Installs it outside node_modules, which `npm ci` empties, and leaves only a link there. */
 async function installRocksdb({ mayFail }) {
-  const library = pathToFileURL(join(root, "packages", "rocksdb", "dist", "library.js")).href;
+  const library = pathToFileURL(join(root, "packages", "rocksdb", "src", "library.ts")).href;
   const { ROCKSDB_NAME, ROCKSDB_SPECIFIER } = await import(library);
   // A folder for each version, so that a clone gets a new one after an upgrade.
   const place = join(root, ".kvorum", `rocksdb-${ROCKSDB_SPECIFIER.split("@").at(-1)}`);

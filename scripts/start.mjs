@@ -7,9 +7,9 @@ import { dataDirOf, storedEngine } from "./stored-engine.mjs";
 
 const args = process.argv.slice(2);
 await setup(librariesFor([...args, storedEngine(dataDirOf(args, process.env))]));
-// This module exists only after the build.
+// What this module imports exists only after the install.
 const { isLogSet } = await import(
-  "../packages/server/dist/process/executable/local-cluster/cluster-settings.js"
+  "../packages/server/src/process/executable/local-cluster/cluster-settings.ts"
 );
 const quiet = isLogSet(process.argv, process.env)
   ? []

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { disownStamp, isAsNewAsBuild } from "../../scripts/package/state.mjs";
+import { disownStamp, isBundled } from "../../scripts/package/state.mjs";
 
-if (!isAsNewAsBuild()) disownStamp();
-await import("../dist/main.js");
+if (!isBundled()) disownStamp();
+await import(isBundled() ? "../../dist/bin/kvorum-bench.cjs" : "../src/main.ts");

@@ -1,6 +1,6 @@
 // Makes what the package ships, in dist/: the commands, the modules that programs import with their
-// types, the scripts of worker threads, and the console. It needs the sources and the libraries,
-// but no build, so that npm's `prepare` is quick when the package is installed from a clone.
+// types, the scripts of worker threads, and the console. It checks no types, so that npm's `prepare`
+// is quick when the package is installed from a clone.
 import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -72,7 +72,7 @@ async function bundleModules() {
   return output;
 }
 
-/** A project that declares the modules from the sources alone, since there may be no build yet. */
+/** A project that declares the modules from the sources alone, without checking them. */
 function declarationsProject(outDir) {
   const paths = [...WORKSPACE_ENTRIES].map(([name, entry]) => [name, [join(root, `${entry}.ts`)]]);
   return {
@@ -81,8 +81,6 @@ function declarationsProject(outDir) {
       composite: false,
       noCheck: true,
       stripInternal: true,
-      emitDeclarationOnly: true,
-      sourceMap: false,
       rootDir: root,
       outDir,
       paths: Object.fromEntries(paths),
@@ -128,6 +126,5 @@ if (isAsNewAsSources()) {
   writeStamp(draft, build);
   rmSync(dist, { recursive: true, force: true });
   renameSync(draft, dist);
+  markMade();
 }
-// Also when there was nothing to do: a build of the same sources may have come after it.
-markMade();

@@ -27,7 +27,7 @@ export function workspace(root, ending) {
 /** A `new URL` that the formatter has spread over four lines, since its path is long. */
 const WRAPPED_URL = /new URL\(\n *("[^"]+"),\n *import\.meta\.url,\n *\)/g;
 
-const SCRIPT = /new URL\("([./]+\w*)\/dist\/([\w/-]+)\.js", import\.meta\.url\)/g;
+const SCRIPT = /new URL\("(\.[\w./-]+\.ts)", import\.meta\.url\)/g;
 
 const OTHER_FILE =
   /new URL\("(?![./]+dist\/)(\.[\w./-]+\.(?:json|md|mod|br|metrics)|[\w./-]+\/bin\/\w+\.js)", import\.meta\.url\)/g;
@@ -100,8 +100,8 @@ function scripts(root, { place, consoleUrl }) {
         .replace(STAMP_URL, () => place.call(this, STAMP, STAMP))
         .replaceAll(DICTIONARY, (_, up, name) => place.call(this, join(id, "..", up, name), name))
         .replace(CONSOLE_URL, consoleUrl);
-      const placed = named.replaceAll(SCRIPT, (_, up, path) => {
-        const source = join(id, "..", up, "src", `${path}.ts`);
+      const placed = named.replaceAll(SCRIPT, (_, path) => {
+        const source = join(id, "..", path);
         const name = relative(root, source).replace(/^packages\/|src\/|\.ts$/g, "");
         const extension = THREADS.get(relative(join(root, "packages"), source)) ?? "js";
         return place.call(this, source, `scripts/${name.replaceAll("/", "-")}.${extension}`);
@@ -113,8 +113,8 @@ function scripts(root, { place, consoleUrl }) {
 }
 
 /**
- * Scripts of threads and processes are named by their place in the build. Each becomes a file of the
- * bundle, and is named by its place there.
+ * Scripts of threads and processes are named by their source. Each becomes a file of the bundle, and
+ * is named by its place there.
  */
 export function scriptsByUrl(root) {
   // The stamp is written when the bundles are done.

@@ -1,5 +1,5 @@
 // Whether dist/ is as new as the workspace.
-import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -8,7 +8,7 @@ export const dist = join(root, "dist");
 /** Where the next `dist` is made: what runs meanwhile finds the last one whole. */
 export const draft = join(root, ".kvorum", "package");
 
-/** Where a member finds the console when it runs from the build of the workspace. */
+/** Where a member finds the console when it runs from the sources. */
 export const consoleFiles = join(root, "packages", "ui", "dist-page");
 /** Beside those in src/. */
 const CONSOLE_SOURCES = ["packages/ui/index.html", "packages/ui/vite.config.ts"];
@@ -25,20 +25,15 @@ function changedMs(file) {
   return statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 }
 
-function isAsNewAs(files) {
-  const madeMs = changedMs(mark);
-  return madeMs !== 0 && files.every((file) => changedMs(file) <= madeMs);
-}
-
 /**
- * Whether the executables of the workspace can run what is in dist/, which starts several times
- * faster than the modules of the last build. That is so unless a later build changed a package.
+ * Whether the executables of the workspace run what is in dist/. Otherwise they run the sources,
+ * which start several times slower.
  */
-export function isAsNewAsBuild() {
-  return isAsNewAs(folders().map((folder) => join(folder, "tsconfig.tsbuildinfo")));
+export function isBundled() {
+  return existsSync(mark);
 }
 
-/** For an executable that runs modules which tsc compiled after the stamp: its commit is unknown. */
+/** For an executable that runs the sources: the stamp may be of another commit. */
 export function disownStamp() {
   globalThis[Symbol.for("kvorum.isStampStale")] = true;
 }
@@ -48,15 +43,21 @@ export function isAsNewAsSources() {
     ...folders().flatMap((folder) => [join(folder, "src"), join(folder, "bin")]),
     join(root, "scripts", "package"),
   ].filter(existsSync);
-  const sources = places.flatMap((place) =>
-    readdirSync(place, { recursive: true }).map((name) => join(place, name)),
-  );
+  const sources = places
+    .flatMap((place) => readdirSync(place, { recursive: true, withFileTypes: true }))
+    .filter((entry) => entry.isFile() && !entry.name.endsWith(".test.ts"))
+    .map(({ parentPath, name }) => join(parentPath, name));
   const others = ["package.json", "package-lock.json", ...CONSOLE_SOURCES];
-  return (
-    existsSync(consoleFiles) && isAsNewAs([...sources, ...others.map((name) => join(root, name))])
-  );
+  const files = [...sources, ...others.map((name) => join(root, name))];
+  const madeMs = changedMs(mark);
+  return isBundled() && existsSync(consoleFiles) && files.every((f) => changedMs(f) <= madeMs);
 }
 
 export function markMade() {
   writeFileSync(mark, "");
+}
+
+/** If the sources have changed, the executables run them until the next build. */
+export function retireOutdatedBundle() {
+  if (!isAsNewAsSources()) rmSync(mark, { force: true });
 }

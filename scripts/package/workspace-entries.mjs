@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 const packages = fileURLToPath(new URL("../../packages", import.meta.url));
 
 /**
- * The source of each module that a package exports, for the bundler and the tests, which read no
- * build. It maps "@kvorum/base/node" to "packages/base/src/node".
+ * The source of each module that a package exports. It maps "@kvorum/base/node" to
+ * "packages/base/src/node".
  */
 export const WORKSPACE_ENTRIES = new Map(
   readdirSync(packages)
@@ -15,7 +15,7 @@ export const WORKSPACE_ENTRIES = new Map(
       const manifest = JSON.parse(readFileSync(join(packages, folder, "package.json"), "utf8"));
       return Object.entries(manifest.exports).map(([subpath, target]) => [
         manifest.name + subpath.slice(1),
-        target.default.replace(/^\.\/dist\/(.*)\.js$/, `packages/${folder}/src/$1`),
+        target.replace(/^\.(.*)\.ts$/, `packages/${folder}$1`),
       ]);
     }),
 );

@@ -206,7 +206,7 @@ test("a member is not mistaken for the one that responds at its URL", async () =
 
 test("a member that applies one put wrongly is found, also under writes", async () => {
   const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
-  const main = pathOf("../../packages/server/dist/main.js");
+  const main = pathOf("../../packages/server/src/main.ts");
   const command = () => [process.execPath, "--import", pathOf("../support/misapply.mjs"), main];
   // In a tie, neither member exits for a repair.
   const cluster = await start({ programs: [{ kind: "kvorum", engine: "lmdb", command }, LMDB] });

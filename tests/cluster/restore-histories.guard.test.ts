@@ -124,7 +124,7 @@ test("a store of an earlier cluster is replaced from a peer, and refused without
 }, 180_000);
 
 describe("a member that applies one put wrongly", () => {
-  const main = pathOf("../../packages/server/dist/main.js");
+  const main = pathOf("../../packages/server/src/main.ts");
   const misapplying = ["--import", pathOf("../support/misapply.mjs")];
 
   function faultyOnce(): Program {

@@ -27,7 +27,7 @@ const engines =
     (seed + i) % 2 === 0 ? name : `${name}?values=zstd`,
   );
 
-const MAIN = fileURLToPath(new URL("../../packages/server/dist/main.js", import.meta.url));
+const MAIN = fileURLToPath(new URL("../../packages/server/src/main.ts", import.meta.url));
 const SMALL_LIMITS = new URL("../support/small-limits.mjs", import.meta.url);
 const ARGS = ["--snapshot-count", "60", "--snapshot-catchup-entries", "20"];
 /** It goes on until a start has had a checkpoint. */

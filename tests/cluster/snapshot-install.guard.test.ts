@@ -111,9 +111,9 @@ test("a leader keeps its log for a follower that is connected and behind", async
 
 test("the members of a large store are started again without a snapshot", async () => {
   // Any store counts as large.
-  const limits = new URL("../../packages/server/dist/shared/limits.js", import.meta.url);
+  const limits = new URL("../../packages/server/src/shared/limits.ts", import.meta.url);
   const patch = `import { serverLimits } from "${limits}"; serverLimits.lagStoreShare = 1e9;`;
-  const main = fileURLToPath(new URL("../../packages/server/dist/main.js", import.meta.url));
+  const main = fileURLToPath(new URL("../../packages/server/src/main.ts", import.meta.url));
   const command = () => [process.execPath, "--import", `data:text/javascript,${patch}`, main];
   const cluster = await TestCluster.start({
     programs: Array(3).fill({ ...kvorumOn("lmdb"), command }),

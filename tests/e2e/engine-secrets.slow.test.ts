@@ -7,7 +7,7 @@ import { launchKvorum, scratchDirectory, startKvorum } from "../support/processe
 
 const directory = scratchDirectory("engine-secrets");
 const module = join(directory, "engine.mjs");
-const api = new URL("../../packages/backends/dist/engine-api.js", import.meta.url);
+const api = new URL("../../packages/backends/src/engine-api.ts", import.meta.url);
 writeFileSync(
   module,
   `import { defineEngine } from "${api}";

@@ -152,7 +152,7 @@ describe.each(copyingOnWrite)("a %s without a byte left", (fileSystem) => {
 
   for (const engine of ["lmdb", "sqlite"]) {
     needsRoot(`lets ${engine} write to its mapped locks`, () => {
-      const backends = new URL("../../packages/backends/dist/index.js", import.meta.url);
+      const backends = new URL("../../packages/backends/src/index.ts", import.meta.url);
       // The view keeps SQLite's checkpoint back until the disk is full.
       const script = `(async () => {
         const engine = await (await import("${backends}")).loadEngine("${engine}");

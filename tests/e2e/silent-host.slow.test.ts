@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { startKvorum } from "../support/processes.ts";
 
 const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
-const CLIENT = new URL("../../packages/client/dist/index.js", import.meta.url).href;
+const CLIENT = new URL("../../packages/client/src/index.ts", import.meta.url).href;
 const LISTENER = `const server = require("node:net").createServer();
 server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => console.log(String(server.address().port)));`;
 

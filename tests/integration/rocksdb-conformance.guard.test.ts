@@ -6,7 +6,7 @@ import { sampleOf } from "../support/sample.ts";
 
 /** The conformance kit on RocksDB. The other engines have it in their own folders. */
 
-const ENGINE = fileURLToPath(new URL("../../packages/rocksdb/dist/engine.js", import.meta.url));
+const ENGINE = fileURLToPath(new URL("../../packages/rocksdb/src/engine.ts", import.meta.url));
 /** All slow checks take over two minutes. tests/e2e kills RocksDB and cuts its power anyway. */
 const SLOW_CHECKS_IN_SAMPLE = 4;
 /** The store has a dozen files, and is opened anew for each damage to one. */

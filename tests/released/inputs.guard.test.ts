@@ -55,7 +55,7 @@ test("an embedded member takes an empty dataDir for the default", async () => {
   const program = `import(process.argv[1])
     .then(({ startEmbedded }) => startEmbedded({ dataDir: "" }))
     .then((server) => server.stop())`;
-  const args = ["-e", program, built("server/dist/embed.js")];
+  const args = ["-e", program, built("server/src/embed.ts")];
   const { stderr } = await run(process.execPath, args, { cwd });
   expect(stderr).toContain("dataDir is empty");
   expect(existsSync(join(cwd, "default.etcd"))).toBe(true);

@@ -1,4 +1,4 @@
-import { Store } from "../../packages/mvcc/dist/index.js";
+import { Store } from "../../packages/mvcc/src/index.ts";
 
 /** For `node --import misapply.mjs main.js`: stores another value for the key "misapplied". */
 const { put } = Store.prototype;

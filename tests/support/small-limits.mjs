@@ -1,12 +1,12 @@
 import { isMainThread } from "node:worker_threads";
-import { createPrng } from "../../packages/base/dist/index.js";
-import { defaultLimits as transportLimits } from "../../packages/grpc/dist/limits.js";
-import { leaseLimits } from "../../packages/mvcc/dist/lease/limits.js";
-import { limits as storeLimits } from "../../packages/mvcc/dist/limits.js";
-import { limits as checkpointLimits } from "../../packages/mvcc/dist/recovery/checkpoint/limits.js";
-import { watchLimits } from "../../packages/mvcc/dist/watch/limits.js";
-import { raftLimits } from "../../packages/raft/dist/limits.js";
-import { serverLimits } from "../../packages/server/dist/shared/limits.js";
+import { createPrng } from "../../packages/base/src/index.ts";
+import { defaultLimits as transportLimits } from "../../packages/grpc/src/limits.ts";
+import { leaseLimits } from "../../packages/mvcc/src/lease/limits.ts";
+import { limits as storeLimits } from "../../packages/mvcc/src/limits.ts";
+import { limits as checkpointLimits } from "../../packages/mvcc/src/recovery/checkpoint/limits.ts";
+import { watchLimits } from "../../packages/mvcc/src/watch/limits.ts";
+import { raftLimits } from "../../packages/raft/src/limits.ts";
+import { serverLimits } from "../../packages/server/src/shared/limits.ts";
 
 /**
  * For `node --import small-limits.mjs?seed=7 main.js`: lowers the bounds at which a member changes its

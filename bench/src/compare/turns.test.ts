@@ -70,7 +70,7 @@ describe.runIf(isLinux)("servers that take turns", () => {
   });
 
   it("end when the bench is killed", async () => {
-    const module = new URL("../../dist/compare/servers/process-group.js", import.meta.url).href;
+    const module = new URL("./servers/process-group.ts", import.meta.url).href;
     const script = `
       const { spawnGroup, suspendGroup } = await import(${JSON.stringify(module)});
       const child = spawnGroup("sleep", ["100"]);

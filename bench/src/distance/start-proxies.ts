@@ -19,7 +19,7 @@ export interface Proxies {
  * @throws BenchError "SERVER"
  */
 export function startProxies(plan: ProxyPlan): Promise<Proxies> {
-  const script = new URL("../../dist/distance/proxy-worker.js", import.meta.url);
+  const script = new URL("./proxy-worker.ts", import.meta.url);
   const thread = startThread(script, { workerData: plan });
   let failure: BenchError | undefined;
   const stop = async (): Promise<void> => {

@@ -16,7 +16,7 @@ import type { EngineMessage, EngineRequest } from "./engine-process.ts";
 import type { StepResult } from "./step.ts";
 import { ENGINE_STEPS } from "./steps.ts";
 
-const SCRIPT = fileURLToPath(new URL("../../dist/engines/engine-process.js", import.meta.url));
+const SCRIPT = fileURLToPath(new URL("./engine-process.ts", import.meta.url));
 
 /**
  * Measures engines at the port. In every round each engine gets a new process and a new store, and

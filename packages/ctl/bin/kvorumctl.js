@@ -6,8 +6,7 @@ kill -HUP $$
 [ -n "$hangup" ] || export KVORUM_NOHUP=1
 exec node "$0" "$@"
 */;
-import { disownStamp, isAsNewAsBuild } from "../../../scripts/package/state.mjs";
+import { disownStamp, isBundled } from "../../../scripts/package/state.mjs";
 
-const isBundled = isAsNewAsBuild();
-if (!isBundled) disownStamp();
-await import(isBundled ? "../../../dist/bin/kvorumctl.cjs" : "../dist/kvorumctl.js");
+if (!isBundled()) disownStamp();
+await import(isBundled() ? "../../../dist/bin/kvorumctl.cjs" : "../src/kvorumctl.ts");

@@ -22,7 +22,7 @@ import { HELD_BYTES_MIN } from "./disk-pace.ts";
 import { isLinux, openFilesIn, PATIENCE } from "./format/test-files.ts";
 import { loadLibrary } from "./library.ts";
 
-const built = fileURLToPath(new URL("../dist/engine.js", import.meta.url));
+const built = fileURLToPath(new URL("./engine.ts", import.meta.url));
 
 let missing: string | undefined;
 try {

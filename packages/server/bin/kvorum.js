@@ -51,11 +51,9 @@ export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
 exec node $threads --max-semi-space-size=8 --initial-old-space-size=128 "$0" "$@"
 */;
 import { createRequire } from "node:module";
-import { disownStamp, isAsNewAsBuild } from "../../../scripts/package/state.mjs";
+import { disownStamp, isBundled } from "../../../scripts/package/state.mjs";
 
 const require = createRequire(import.meta.url);
-const isBundled = isAsNewAsBuild();
-if (!isBundled) disownStamp();
-// The package is one file in place of 400 modules. `require` reads each of those at once, where
-// `import` goes through the thread pool four times for each.
-require(isBundled ? "../../../dist/bin/kvorum.cjs" : "../dist/main.js");
+if (!isBundled()) disownStamp();
+// `require` reads a module at once, where `import` goes through the thread pool four times.
+require(isBundled() ? "../../../dist/bin/kvorum.cjs" : "../src/main.ts");

@@ -244,11 +244,11 @@ test("of two members that make the same log at once one is refused before it beg
   expect(existsSync(`${flags["wal-dir"]}.lock`)).toBe(false);
 });
 
-const BUILT = JSON.stringify(new URL("../dist/embed.js", import.meta.url).href);
+const MODULE = JSON.stringify(new URL("./embed.ts", import.meta.url).href);
 const run = (...args: string[]) => execFileSync(process.execPath, args, { encoding: "utf8" });
 
 test("a program that is given as a text has the threads of its engine", () => {
-  const program = `import { startEmbedded } from ${BUILT};
+  const program = `import { startEmbedded } from ${MODULE};
     const server = await startEmbedded({ backend: "sqlite", dataDir: ${JSON.stringify(scratch())} });
     await server.stop();
     console.log("stopped");`;
@@ -265,7 +265,7 @@ test("workers of node:cluster don't share a port", () => {
       console.log(new Set(told.map(([endpoint]) => endpoint)).size);
       for (const worker of workers) worker.process.kill();
     } else {
-      const { startEmbedded } = await import(${BUILT});
+      const { startEmbedded } = await import(${MODULE});
       process.send((await startEmbedded({ backend: "memory" })).endpoints[0]);
     }`;
   writeFileSync(file, program);

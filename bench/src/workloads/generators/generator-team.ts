@@ -36,7 +36,7 @@ export type TeamMessage =
   | { readonly kind: "result"; readonly result: LoadResult }
   | { readonly kind: "failure"; readonly code: BenchError["code"]; readonly message: string };
 
-const WORKER = fileURLToPath(new URL("../../../dist/generator-process.js", import.meta.url));
+const WORKER = fileURLToPath(new URL("../../generator-process.ts", import.meta.url));
 
 /**
  * Runs every share in a process of its own; a failure of one ends them all.

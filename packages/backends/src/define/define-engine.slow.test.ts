@@ -170,7 +170,7 @@ test.each([
 
 test("a module that doesn't export its engine is told", async () => {
   const directory = join(parent, "unexported");
-  const module = new URL("../../dist/shared/limits.js", import.meta.url).href;
+  const module = new URL("../shared/limits.ts", import.meta.url).href;
   const closed: string[] = [];
   const close = () => void closed.push("store");
   const open = () => ({ ...storeInMemory(), close });

@@ -138,7 +138,7 @@ async function open(
 }
 
 function scanThreadOf(workerData: WorkerData): LazyScanThread {
-  const script = new URL("../../dist/define/view-worker.js", import.meta.url);
+  const script = new URL("./view-worker.ts", import.meta.url);
   const { module, directory: file } = workerData;
   return new LazyScanThread(() => new EngineThread({ script, workerData, module, file }));
 }

@@ -10,7 +10,7 @@ import type { View } from "../port/port.ts";
 const place = mkdtempSync(join(tmpdir(), "kvorum-moments-"));
 afterAll(() => rmSync(place, { recursive: true }));
 
-const built = (file: string) => JSON.stringify(new URL(`../../dist/${file}`, import.meta.url).href);
+const ENGINE_API = JSON.stringify(new URL("../engine-api.ts", import.meta.url).href);
 
 // An engine that keeps moments: each record is a file, and a moment is a list of their names.
 const engine = join(place, "moments.mjs");
@@ -18,7 +18,7 @@ writeFileSync(
   engine,
   `import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
   import { join } from "node:path";
-  import { defineEngine } from ${built("engine-api.js")};
+  import { defineEngine } from ${ENGINE_API};
   const tell = (what) => appendFileSync(${JSON.stringify(join(place, "told"))}, what + "\\n");
   export const engine = defineEngine({
     name: "moments",

@@ -15,7 +15,7 @@ test.each([
   // It reports as its size how much of the first key it can still read.
   writeFileSync(
     module,
-    `import { defineEngine } from "${new URL("../../dist/engine-api.js", import.meta.url)}";
+    `import { defineEngine } from "${new URL("../engine-api.ts", import.meta.url)}";
     let first;
     export const engine = defineEngine({
       name: "keeper",

@@ -65,7 +65,7 @@ export type Work = "open" | "compact";
  */
 export async function writerInThread(workerData: WorkerData): Promise<Writer> {
   const worker = new EngineThread({
-    script: new URL("../../dist/define/worker.js", import.meta.url),
+    script: new URL("./worker.ts", import.meta.url),
     workerData,
     module: workerData.module,
     file: workerData.directory,

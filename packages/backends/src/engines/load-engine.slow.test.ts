@@ -11,7 +11,7 @@ import { loadEngine } from "./load-engine.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));
 const example = fileURLToPath(new URL("../../testdata/log-engine.mjs", import.meta.url));
-const build = new URL("../../dist/index.js", import.meta.url).href;
+const build = new URL("../index.ts", import.meta.url).href;
 
 afterAll(() => rmSync(directory, { recursive: true }));
 

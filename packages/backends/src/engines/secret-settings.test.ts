@@ -13,7 +13,7 @@ const URL_WITH_PASSWORD = "postgres://app:made-up-word@db/kv";
 const defined = join(directory, "defined.mjs");
 writeFileSync(
   defined,
-  `import { defineEngine } from "${new URL("../../dist/engine-api.js", import.meta.url)}";
+  `import { defineEngine } from "${new URL("../engine-api.ts", import.meta.url)}";
   export const engine = defineEngine({
     name: "defined",
     module: import.meta.url,

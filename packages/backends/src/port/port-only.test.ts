@@ -4,14 +4,14 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "../engines/load-engine.ts";
 
-const BUILT = new URL("../../dist/index.js", import.meta.url).href;
+const MODULE = new URL("../index.ts", import.meta.url).href;
 
 /** Loads a module whose engine is made of `base`, a built-in one. */
 async function derived(name: string, expression: string) {
   const directory = mkdtempSync(join(tmpdir(), "kvorum-wrapper-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, "engine.mjs");
-  const base = `await (await import("${BUILT}")).loadEngine("${name}")`;
+  const base = `await (await import("${MODULE}")).loadEngine("${name}")`;
   writeFileSync(path, `const base = ${base}; export const engine = ${expression};`);
   return { engine: await loadEngine(path), directory: join(directory, "db") };
 }

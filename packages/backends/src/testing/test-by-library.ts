@@ -25,10 +25,7 @@ const BEYOND_LIBRARY: Readonly<Record<string, Readonly<Record<string, string>>>>
 
 /** Tests the engine that reads and writes the stores of `name` by the calls of its library alone. */
 export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
-  // The built file from both the sources and the build: a child can't run TypeScript.
-  const byLibrary = fileURLToPath(
-    new URL(`../../dist/engines/${name}/by-library.js`, import.meta.url),
-  );
+  const byLibrary = fileURLToPath(new URL(`../engines/${name}/by-library.ts`, import.meta.url));
 
   testEngine({
     engine: byLibrary,

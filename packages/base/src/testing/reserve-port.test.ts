@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { reservePort } from "./reserve-port.ts";
 
-const BUILT = new URL("../../dist/testing/reserve-port.js", import.meta.url).href;
+const MODULE = new URL("./reserve-port.ts", import.meta.url).href;
 
 test("a reserved port can be bound, and bound again", async () => {
   const port = await reservePort();
@@ -20,7 +20,7 @@ test("a reserved port can be bound, and bound again", async () => {
 test("no process gets a reserved port, although nothing listens on it", async () => {
   const port = await reservePort();
   await expect(reservePort([port, port + 1])).rejects.toThrow("reserved or in use");
-  const script = `await (await import("${BUILT}")).reservePort([${port}, ${port + 1}])`;
+  const script = `await (await import("${MODULE}")).reservePort([${port}, ${port + 1}])`;
   const other = promisify(execFile)(process.execPath, ["--input-type=module", "-e", script]);
   await expect(other).rejects.toThrow(`all ports from ${port} to ${port} are reserved`);
 });

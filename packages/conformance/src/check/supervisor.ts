@@ -128,7 +128,7 @@ class Supervisor {
       kill();
     };
     let watchdog = nodeClock.after(stepTimeoutMs, hang);
-    const script = new URL("../../dist/check/runner.js", import.meta.url);
+    const script = new URL("./runner.ts", import.meta.url);
     const input: RunnerInput = { backend, rule, seed: this.#seed, scratch: this.#scratch.path };
     const runner = startChild<RunnerReport>(script, {
       input,

@@ -327,7 +327,7 @@ export function writeMutant(
 
 /** A mutant lies in a temporary directory, where Node can't resolve a package by its name. */
 function locationOf(name: string): string {
-  const api = new URL("../../../backends/dist/engine-api.js", import.meta.url);
+  const api = new URL("../../../backends/src/engine-api.ts", import.meta.url);
   if (name.includes("kvorum")) return api.href;
   return pathToFileURL(createRequire(import.meta.url).resolve(name)).href;
 }

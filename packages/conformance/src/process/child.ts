@@ -42,7 +42,6 @@ export interface ChildOptions<Report> {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-/** @param script a compiled file under dist/, because a child process can't run TypeScript */
 export function startChild<Report>(script: URL, options: ChildOptions<Report>): Child {
   const [program, ...args] = [...(options.tracer ?? []), process.execPath, fileURLToPath(script)];
   const child = spawn(program!, args, {

@@ -21,7 +21,7 @@ export class Scratch {
 
   /** @throws Error if no directory can be made in `parent` */
   static async create(parent: string): Promise<Scratch> {
-    const script = new URL("../../dist/process/janitor.js", import.meta.url);
+    const script = new URL("./janitor.ts", import.meta.url);
     // The janitor gets its own session, so a Ctrl-C or a hangup from the terminal doesn't reach it.
     const janitor = spawn(process.execPath, [fileURLToPath(script), await realpath(parent)], {
       stdio: ["pipe", "pipe", "inherit"],

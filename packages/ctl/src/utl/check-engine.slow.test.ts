@@ -137,11 +137,11 @@ async function hangingOnDisk({ skip }: TestContext) {
   }
   const directory = scratch();
   const options = { backend: writeMutant(directory, SPINS_ON_DISK), scratchDir: directory };
-  const built = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
+  const source = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
   const script = `
-    import { superviseChecks } from ${built("../../../conformance/dist/check/supervisor.js")};
-    import { interruption } from ${built("../../dist/utl/check-engine.js")};
-    import { processIo } from ${built("../../dist/cli/process-io.js")};
+    import { superviseChecks } from ${source("../../../conformance/src/check/supervisor.ts")};
+    import { interruption } from ${source("./check-engine.ts")};
+    import { processIo } from ${source("../cli/process-io.ts")};
     const { signal } = interruption(processIo());
     const options = { ...${JSON.stringify(options)}, only: ["durability"], signal };
     await superviseChecks({ ...options, stepTimeoutMs: ${PATIENCE_MS} }).catch(() => {});`;

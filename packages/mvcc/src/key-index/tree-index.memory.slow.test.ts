@@ -6,7 +6,7 @@ const KEYS = 200_000;
 /** What an index of `KEYS` keys grows by through `changes`, in bytes a key. */
 function growthBy(changes: string): { heap: number; outside: number } {
   const script = `
-    import { TreeIndex } from "${new URL("../../dist/key-index/tree-index.js", import.meta.url)}";
+    import { TreeIndex } from "${new URL("./tree-index.ts", import.meta.url)}";
     const index = (globalThis.index = new TreeIndex());
     let main = 1e6;
     const each = (act) => { for (let i = 0; i < ${KEYS}; i++) act("/registry/pods/" + i); };

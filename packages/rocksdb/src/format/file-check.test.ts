@@ -11,7 +11,7 @@ import { readIndex, readMetaIndex } from "./table-index.ts";
 const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
 console.log(`KVORUM_SEED=${seed}`);
 
-const built = fileURLToPath(new URL("../../dist/engine.js", import.meta.url));
+const built = fileURLToPath(new URL("../engine.ts", import.meta.url));
 const parent = fs.mkdtempSync(join(tmpdir(), "kvorum-file-check-"));
 afterAll(() => fs.rmSync(parent, { recursive: true }));
 

@@ -308,7 +308,7 @@ export class LeveldbBackend implements FastBackend {
     if (this.#startedThread !== undefined) return this.#startedThread;
     const directory = this.#directory;
     const thread = new EngineThread({
-      script: new URL("../../../dist/engines/leveldb/thread/worker.js", import.meta.url),
+      script: new URL("./thread/worker.ts", import.meta.url),
       workerData: { directory, values: this.#values, unverified } satisfies StoreThreadData,
       file: directory,
       warn: this.#warn,

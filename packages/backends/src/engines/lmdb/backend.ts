@@ -269,7 +269,7 @@ export class LmdbBackend implements FastBackend {
 
   #startScanThread(): EngineThread {
     const thread = new EngineThread({
-      script: new URL("../../../dist/engines/lmdb/scan/scan-worker.js", import.meta.url),
+      script: new URL("./scan/scan-worker.ts", import.meta.url),
       workerData: this.#verification.done
         ? { ...this.#threadData, structure: undefined }
         : this.#threadData,

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { intoThreads } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 
-const built = (name: string) => new URL(`../../../dist/engines/lmdb/${name}.js`, import.meta.url);
+const source = (name: string) => new URL(`./${name}.ts`, import.meta.url);
 
 /** Makes the threads take the system for `platform`, prints their syncs, and fails the third. */
 const preload = (platform: string) => `
@@ -14,8 +14,8 @@ import { syncBuiltinESMExports } from "node:module";
 import { isMainThread } from "node:worker_threads";
 if (!isMainThread) {
   // The libraries choose their binaries by the real system.
-  await import("${built("environment")}");
-  await import("${built("commit/write-ops")}");
+  await import("${source("environment")}");
+  await import("${source("commit/write-ops")}");
   Object.defineProperty(process, "platform", { value: "${platform}" });
   let syncs = 0;
   fs.fdatasyncSync = (fd) => {
@@ -27,7 +27,7 @@ if (!isMainThread) {
 
 const PROGRAM = `
 import { writeSync } from "node:fs";
-import { engine } from "${built("engine")}";
+import { engine } from "${source("engine")}";
 const store = await engine.open({ directory: process.argv[2] });
 for (let i = 0; i < 3; i++) {
   const ops = [{ bucket: "meta", key: Buffer.of(1), value: Buffer.of(i) }];

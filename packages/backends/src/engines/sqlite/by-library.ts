@@ -12,8 +12,7 @@ import { SETTINGS } from "./settings.ts";
  */
 export const engine = defineEngine({
   name: "sqlite",
-  // The built file: a worker can't run TypeScript.
-  module: new URL("../../../dist/engines/sqlite/by-library.js", import.meta.url).href,
+  module: new URL("./by-library.ts", import.meta.url).href,
   settings: SETTINGS,
   deletedBytesMax: SQLITE_DELETED_BYTES_MAX,
   open({ directory, settings }) {

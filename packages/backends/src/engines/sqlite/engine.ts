@@ -49,7 +49,7 @@ async function open({ directory, warn }: OpenOptions, settings: SqliteSettings):
     checkVersion(file);
     await recoverFile(file);
     const thread = new EngineThread({
-      script: new URL("../../../dist/engines/sqlite/commit/commit-worker.js", import.meta.url),
+      script: new URL("./commit/commit-worker.ts", import.meta.url),
       workerData: { file, ...settings } satisfies WriterData,
       file,
       warn,
@@ -83,7 +83,7 @@ async function openToFill(
   });
   const file = join(directory, FILE);
   const worker = new EngineThread({
-    script: new URL("../../../dist/engines/sqlite/commit/fill-worker.js", import.meta.url),
+    script: new URL("./commit/fill-worker.ts", import.meta.url),
     workerData: { file, ...settings } satisfies WriterData,
     file,
   });
@@ -93,7 +93,7 @@ async function openToFill(
 
 function startScanThread(file: string, warn: OpenOptions["warn"]): EngineThread {
   return new EngineThread({
-    script: new URL("../../../dist/engines/sqlite/scan/scan-worker.js", import.meta.url),
+    script: new URL("./scan/scan-worker.ts", import.meta.url),
     workerData: { file },
     file,
     warn,

@@ -2,9 +2,7 @@ import { execFileSync } from "node:child_process";
 import { expect, test } from "vitest";
 
 test("a library behind a link loads after a stat of a pipe", () => {
-  const library = JSON.stringify(
-    new URL("../../../dist/engines/sqlite/library.js", import.meta.url).href,
-  );
+  const library = JSON.stringify(new URL("./library.ts", import.meta.url).href);
   // The first require fills Node's cache of real paths, without which its bug doesn't show.
   const script = `import { fstatSync } from "node:fs";
     import { createRequire } from "node:module";

@@ -1,12 +1,12 @@
 import { spawnSync } from "node:child_process";
 import { expect, test } from "vitest";
 
-const BUILT = new URL("../../../dist/index.js", import.meta.url);
+const MODULE = new URL("../../index.ts", import.meta.url);
 
 /** What a process prints that asks for compressed values after `sabotage` has run. */
 function outputAfter(sabotage: string): string {
   const script = `${sabotage};
-    import("${BUILT}").then(async ({ loadEngine, loadZstd }) => {
+    import("${MODULE}").then(async ({ loadEngine, loadZstd }) => {
       await loadEngine("leveldb");
       console.log("plain works");
       await loadEngine("leveldb?values=zstd");

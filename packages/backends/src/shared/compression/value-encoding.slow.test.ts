@@ -14,7 +14,7 @@ const NAMES = ["lmdb", "leveldb", "sqlite"];
 
 /** Those of `defineEngine`: with threads of its own, with none, and with Kvorum's. */
 const byLibrary = (name: string) =>
-  fileURLToPath(new URL(`../../../dist/engines/${name}/by-library.js`, import.meta.url));
+  fileURLToPath(new URL(`../../engines/${name}/by-library.ts`, import.meta.url));
 
 function newDirectory(): string {
   const parent = mkdtempSync(join(tmpdir(), "kvorum-values-"));

@@ -60,7 +60,7 @@ describe.each(WAYS)("%s", (_, zstd) => {
 });
 
 test("a worker goes on after it has freed its contexts, and can be ended amid a call", async () => {
-  const built = new URL("../../../dist/shared/compression/load-zstd.js", import.meta.url);
+  const built = new URL("./load-zstd.ts", import.meta.url);
   const script = `import("${built}").then(async ({ loadZstd }) => {
     for (let round = 0, zstd = loadZstd(), value = Buffer.alloc(100_000); ; round++) {
       const isRead = zstd.decompress({ frame: zstd.compress(value), value });

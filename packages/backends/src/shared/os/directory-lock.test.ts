@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { lockDirectory } from "./directory-lock.ts";
 import { loadTryLock } from "./load-try-lock.ts";
 
-const build = new URL("../../../dist/index.js", import.meta.url).href;
+const build = new URL("../../index.ts", import.meta.url).href;
 let parent: string;
 let directory: string;
 

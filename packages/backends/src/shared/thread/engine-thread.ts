@@ -8,7 +8,6 @@ import type { Response, Warning } from "./messages.ts";
 import { rocksdbModule } from "./rocksdb-module.ts";
 
 export interface EngineThreadOptions {
-  /** Always a built file, even when run from source: a worker can't run TypeScript. */
   readonly script: URL;
   readonly workerData: unknown;
   /** The URL of the engine's module, if the script imports one. */

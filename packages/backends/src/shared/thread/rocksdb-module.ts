@@ -1,4 +1,4 @@
 /** The URL of the one built-in engine whose threads load it as they load a user's module. */
 export function rocksdbModule(): string {
-  return new URL("../../../../rocksdb/dist/engine.js", import.meta.url).href;
+  return new URL("../../../../rocksdb/src/engine.ts", import.meta.url).href;
 }

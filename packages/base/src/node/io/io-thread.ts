@@ -24,8 +24,7 @@ export class IoThread {
       write: new Float64Array(new SharedArrayBuffer(3 * 8)),
       bytes: new Uint8Array(new SharedArrayBuffer(SHARED_BYTES)),
     };
-    // Use the built file even when running from source: a worker can't run TypeScript.
-    this.#worker = startThread(new URL("../../../dist/node/io/io-worker.js", import.meta.url), {
+    this.#worker = startThread(new URL("./io-worker.ts", import.meta.url), {
       workerData: { ...this.#shared, port: port2 } satisfies IoThreadData,
       transferList: [port2],
       // A file outlives the thread that has opened it.

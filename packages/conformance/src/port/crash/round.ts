@@ -53,7 +53,7 @@ export function startWriter(
   input: Round,
   options: Omit<ChildOptions<WriterReport>, "input">,
 ): Child {
-  const script = new URL("../../../dist/port/crash/writer.js", import.meta.url);
+  const script = new URL("./writer.ts", import.meta.url);
   return startChild(script, { ...options, input });
 }
 

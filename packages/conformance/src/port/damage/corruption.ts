@@ -195,7 +195,7 @@ async function inspectAll(
     const directories = copies.slice(findings.length).map(({ directory }) => directory);
     if (context.isLoadable) {
       const input: InspectorInput = { backend: context.loadable(), directories, commits };
-      const script = new URL("../../../dist/port/damage/inspector.js", import.meta.url);
+      const script = new URL("./inspector.ts", import.meta.url);
       const message = await startChild(script, { input, onReport }).ended;
       if (findings.length < copies.length) onReport({ kind: "crash", message });
     } else onReport(await inspect(engine, directories[0]!, commits));

@@ -19,7 +19,7 @@ test("garbage is collected when the process has most of a small memory", async (
 /** Prints the code that V8 keeps of a script, or whether it takes the one that it is given. */
 const KEEP = `
   import { Script } from "node:vm";
-  import { boundGarbage } from "${new URL("../../../dist/process/executable/bound-garbage.js", import.meta.url)}";
+  import { boundGarbage } from "${new URL("./bound-garbage.ts", import.meta.url)}";
   const [kept] = process.argv.slice(1);
   const cachedData = kept === undefined ? undefined : Buffer.from(kept, "base64");
   const script = new Script("() => 1", { cachedData });

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 
-const MODULE = new URL("../../../dist/process/executable/prepare-exit.js", import.meta.url).href;
+const MODULE = new URL("./prepare-exit.ts", import.meta.url).href;
 const directory = mkdtempSync(join(tmpdir(), "kvorum-exit-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 

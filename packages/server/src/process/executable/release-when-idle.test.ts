@@ -65,7 +65,7 @@ test("under a light load it is released when much has come together, once a minu
 
 /** In a process of its own: 60 MB of buffers, of which every sixteenth stays and holds the heap's end. */
 const SCRIPT = `
-  import { trimHeap } from "${new URL("../../../dist/process/executable/release-when-idle.js", import.meta.url)}";
+  import { trimHeap } from "${new URL("./release-when-idle.ts", import.meta.url)}";
   let buffers = Array.from({ length: 1024 }, () => Buffer.alloc(60_000, 1));
   buffers = buffers.filter((_, i) => i % 16 === 15);
   gc();

@@ -36,8 +36,7 @@ export class PasswordThread {
   #gone: Error | undefined;
 
   constructor() {
-    // Use the built file even when running from source: a worker can't run TypeScript.
-    const script = new URL("../../../dist/state-machine/auth/password-worker.js", import.meta.url);
+    const script = new URL("./password-worker.ts", import.meta.url);
     this.#worker = startThread(script);
     onThreadMessage(this.#worker, (response: Numbered<PasswordResponse>) => this.#settle(response));
     this.#worker.on("error", (error) => this.#end(withLoadCause(error)));

@@ -79,7 +79,7 @@ test("a library that can't be loaded is not taken for a wrong password", async (
   const refuse = 'require("module").prototype.require = () => { throw new Error("EMFILE"); };';
   const inThreads = `if (!require("worker_threads").isMainThread) ${refuse}`;
   writeFileSync(preload, inThreads + intoThreads(preload));
-  const built = new URL("../../../dist/state-machine/auth/passwords.js", import.meta.url);
+  const built = new URL("./passwords.ts", import.meta.url);
   const program = `import(${JSON.stringify(built.href)}).then(({ Passwords }) =>
     new Passwords(4).matches("a", Buffer.from(${JSON.stringify(hashNow("a"))})).then(String, String),
   ).then(console.log)`;

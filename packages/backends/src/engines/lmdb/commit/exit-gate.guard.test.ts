@@ -10,7 +10,7 @@ afterAll(() => rmSync(parent, { recursive: true }));
 
 /** A program that ends soon after its thread has begun the first of some long commits. */
 const program = (end: string) => `(async () => {
-  const { engine } = await import("${new URL("../../../../dist/engines/lmdb/engine.js", import.meta.url)}");
+  const { engine } = await import("${new URL("../engine.ts", import.meta.url)}");
   const store = await engine.open({ directory: process.argv[1] });
   const value = Buffer.alloc(10);
   const opsOf = (length) =>

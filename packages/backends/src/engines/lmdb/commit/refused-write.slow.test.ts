@@ -7,7 +7,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { engine } from "../engine.ts";
 
 const PROGRAM = `
-const { engine } = await import("${new URL("../../../../dist/engines/lmdb/engine.js", import.meta.url)}");
+const { engine } = await import("${new URL("../engine.ts", import.meta.url)}");
 const value = Buffer.alloc(1e7);
 for (let i = 0; i < 3; i++) {
   const store = await engine.open({ directory: process.argv[1] });

@@ -23,7 +23,7 @@ export function startCommits(
   const gate = new ExitGate();
   try {
     const thread = new EngineThread({
-      script: new URL("../../../../dist/engines/lmdb/commit/commit-worker.js", import.meta.url),
+      script: new URL("./commit-worker.ts", import.meta.url),
       workerData: { ...data, gate: gate.cells } satisfies CommitThreadData,
       file: data.file,
       warn,

@@ -66,7 +66,7 @@ test("pages that a failed checkpoint added are not built upon", async () => {
 
 /** Another program that reads a store, until its input ends. */
 async function startReader(file: string): Promise<ChildProcess> {
-  const module = new URL("../../../../dist/engines/sqlite/connection.js", import.meta.url);
+  const module = new URL("../connection.ts", import.meta.url);
   const script = join(parent, "reader.mjs");
   writeFileSync(
     script,

@@ -39,11 +39,7 @@ export class AuditThread implements AuditFile {
   }
 
   private constructor(workerData: AuditFileOptions) {
-    // Use the built file even when running from source: a worker can't run TypeScript.
-    const script = new URL(
-      "../../../../dist/operations/diagnostics/audit/audit-worker.js",
-      import.meta.url,
-    );
+    const script = new URL("./audit-worker.ts", import.meta.url);
     this.#worker = startThread(script, { workerData });
     onThreadMessage(this.#worker, (response: AuditResponse) => this.#waiter?.(response));
     this.#worker.on("error", (error) => this.#end(messageOf(error)));
