@@ -58,7 +58,7 @@ export const backupLimits = {
   clockStepMsMin: 2_000,
   /**
    * A recorded time may be this much later than expected before the clock counts as wrong. The
-   * tolerance is needed because a base's time is read only after the store's flush, and because a
+   * tolerance is needed for a base that doesn't say how long its store took to flush, and because a
    * reader compares recorded times with its own machine's clock.
    */
   clockSkewMsMax: MINUTE_MS,

@@ -56,6 +56,11 @@ export interface Manifest {
   readonly sizeBytes: number;
   /** Absent in archives of releases up to 0.3.0, and if the target doesn't report its time. */
   readonly targetClock?: TargetClock | undefined;
+  /**
+   * How long the store took to give its state. The mark's time is read afterwards, so it may be this
+   * much later than that of the next writes. Absent up to 0.5.0.
+   */
+  readonly openMs?: number;
 }
 
 export interface SegmentHeader {
@@ -125,6 +130,7 @@ export function isManifest(value: unknown): value is Manifest {
       }),
     parts: isCount,
     sizeBytes: isCount,
+    openMs: (ms) => ms === undefined || isCount(ms),
     targetClock: isTargetClock,
   });
 }

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { asBackupError, BackupError } from "../backup-error.ts";
 import { backupLimits } from "../limits.ts";
-import { startedSite, type TestSite } from "../testing/cluster.ts";
+import { startedSite, TestCluster, TestSite } from "../testing/cluster.ts";
 import { listArchive } from "./catalog.ts";
 
 const HOUR_MS = 3_600_000;
@@ -86,4 +86,34 @@ test("list says so if it stops searching a long log of 0.2.0", async () => {
   onTestFinished(() => void Object.assign(backupLimits, { listedSegmentsMax }));
   Object.assign(backupLimits, { listedSegmentsMax: 5 });
   expect((await listArchive(site.archive)).partlySearched).toHaveLength(1);
+});
+
+test("a clock that steps back right after the first base misleads no restore", async () => {
+  const { site, cluster, leader } = await startedSite();
+  leader.machine.setSkew(-40_000);
+  site.clock.jumpWall(1);
+  await cluster.load(5);
+  leader.machine.setSkew(0);
+  site.clock.jumpWall(1);
+  await cluster.load(5);
+  expect((await site.verify()).clockSteps).toHaveLength(1);
+  const restoring = site.restore({ kind: "time", timeMs: cluster.times[7]! + 500 });
+  await expect(restoring).rejects.toThrow(/ambiguous.*--to-revision/);
+});
+
+test("a base that took long to open is no step of the clock", async () => {
+  const site = new TestSite();
+  const cluster = new TestCluster(site);
+  const leader = cluster.elect(cluster.start());
+  leader.whileBaseOpens = () => {
+    leader.whileBaseOpens = () => {};
+    cluster.propose("put", 3);
+    site.clock.advance(20_000);
+  };
+  await site.run(1);
+  await cluster.load(5);
+  const [window] = (await site.archive.windows()).keys();
+  const [base] = await site.archive.bases(window!, 0);
+  expect(base!.timeMs - cluster.times[2]!).toBe(20_000);
+  expect((await site.verify()).clockSteps).toEqual([]);
 });

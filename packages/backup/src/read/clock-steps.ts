@@ -104,13 +104,23 @@ export class TimeScan {
     const readings: Reading[] = [];
     for (const interval of intervals) {
       const log = found.get(interval)!;
-      // A base's time is read after the store's flush, so it may be a little later than that of the
-      // next writes. Such a base is left out, since it would look like a step.
-      const lateMs = interval.base.timeMs - (log[0] ?? interval.base).timeMs;
-      if (lateMs <= 0 || lateMs > backupLimits.clockSkewMsMax) readings.push(interval.base);
+      if (!(await this.#isMerelyLate(interval, log[0]))) readings.push(interval.base);
       for (const reading of log) readings.push(reading);
     }
     return readings;
+  }
+
+  /**
+   * A base's time is read after the store's flush, so it may be later than that of the next write.
+   * Such a base would look like a step.
+   */
+  async #isMerelyLate({ window, base }: BaseInterval, next: Reading | undefined): Promise<boolean> {
+    if (next === undefined || base.timeMs <= next.timeMs) return false;
+    if (!runsBackwards(base, next)) return true;
+    const { clockSkewMsMax, clockStepMsMin } = backupLimits;
+    const openMs = (await this.#options.archive.readManifest(window, base).catch(skip))?.openMs;
+    const lateMsMax = openMs === undefined ? clockSkewMsMax : openMs + clockStepMsMin;
+    return base.timeMs - next.timeMs <= lateMsMax;
   }
 
   async #read(interval: BaseInterval): Promise<Reading[]> {

@@ -202,6 +202,7 @@ export class TestMember {
   floor = 1;
   retained = 0;
   catchUp = async (): Promise<void> => {};
+  whileBaseOpens = (): void => {};
   readonly cluster: TestCluster;
   readonly machine: TestMachine;
 
@@ -287,8 +288,9 @@ export class TestMember {
         return timeMs && this.machine.readingAt(timeMs);
       },
       storeBytes: () => 0,
-      async openBase() {
+      openBase: async () => {
         const state = applied();
+        this.whileBaseOpens();
         const content = Buffer.from(JSON.stringify(cluster.log.slice(0, state.index)));
         async function* chunks() {
           yield content;

@@ -40,7 +40,9 @@ export async function uploadBase(
   upload: BaseUpload,
 ): Promise<{ readonly window: string; readonly manifest: Manifest }> {
   const { archive, source, clock, status, logger } = upload;
+  const startMs = clock.nowMs();
   const stream = await source.openBase();
+  const openMs = Math.ceil(clock.nowMs() - startMs);
   const earliestMs = upload.after?.index === stream.state.index ? upload.after.timeMs + 1 : 0;
   const timeMs = Math.max(earliestMs, upload.notBeforeMs ?? 0, Math.round(clock.wallMs()));
   const mark: Mark = { ...stream.state, timeMs };
@@ -67,7 +69,7 @@ export async function uploadBase(
     }
     const { rules } = source;
     const fingerprint = fingerprintOf(entry);
-    manifest = { mark, fingerprint, rules, parts: names.length, sizeBytes, targetClock };
+    manifest = { mark, fingerprint, rules, parts: names.length, sizeBytes, targetClock, openMs };
   } catch (error) {
     // The uploaded parts are removed, so that repeated failures don't fill up the target.
     throw await cleanUpAfter(error, async () => {
