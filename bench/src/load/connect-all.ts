@@ -10,10 +10,13 @@ const CONNECTING_MAX = 100;
 
 /** Connects `count` times, to the endpoints in turn. @throws BenchError; nothing is open then */
 export async function connectAll(
-  options: Pick<LoadOptions, "endpoints" | "tls" | "token" | "followsGoaway" | "connections">,
+  options: Pick<
+    LoadOptions,
+    "endpoints" | "tls" | "token" | "followsGoaway" | "silenceMsMax" | "connections"
+  >,
   count = options.connections,
 ): Promise<ClientConnection[]> {
-  const { endpoints, tls, token, followsGoaway } = options;
+  const { endpoints, tls, token, followsGoaway, silenceMsMax } = options;
   const connections: ClientConnection[] = [];
   const { nowMs } = nodeClock;
   let next = 0;
@@ -27,6 +30,7 @@ export async function connectAll(
         tls,
         token,
         followsGoaway,
+        silenceMsMax,
         nowMs,
       });
     }

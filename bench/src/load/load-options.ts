@@ -12,6 +12,8 @@ export interface LoadOptions {
   readonly token?: string | undefined;
   /** Set for such servers, since a proxy before them may retire connections. */
   readonly followsGoaway?: boolean;
+  /** How long a server may owe a response, where that differs from the default. */
+  readonly silenceMsMax?: number | undefined;
   readonly connections: number;
   /** Calls at a time on each connection. */
   readonly streams: number;

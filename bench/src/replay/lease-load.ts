@@ -71,6 +71,7 @@ class RenewalStream implements Call {
   readonly path = "/etcdserverpb.Lease/LeaseKeepAlive";
   readonly keepsOpen = true;
   streamId = 0;
+  isIdle = false;
   readonly #connection: ClientConnection;
   #request = Buffer.alloc(0);
   #resolve!: (response: etcdserverpb.LeaseKeepAliveResponse) => void;
@@ -81,6 +82,7 @@ class RenewalStream implements Call {
   }
 
   renew(id: bigint): Promise<etcdserverpb.LeaseKeepAliveResponse> {
+    this.isIdle = false;
     this.#request = Buffer.from(etcdserverpb.LeaseKeepAliveRequest.encode({ ID: id }).finish());
     return new Promise((resolve, reject) => {
       [this.#resolve, this.#reject] = [resolve, reject];
@@ -99,6 +101,7 @@ class RenewalStream implements Call {
   }
 
   onMessage(bytes: Buffer, start: number, end: number): void {
+    this.isIdle = true;
     this.#resolve(etcdserverpb.LeaseKeepAliveResponse.decode(bytes.subarray(start, end)));
   }
 

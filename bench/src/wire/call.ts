@@ -7,6 +7,8 @@ export interface Call {
   readonly path: string;
   /** True for a stream that the client sends more on: the first message does not end it. */
   readonly keepsOpen: boolean;
+  /** True while an open stream expects no response. Any other call must get one in time. */
+  readonly isIdle?: boolean;
   /** The most bytes that `write` writes. */
   readonly requestBytesMax: number;
   /** Set by the connection when the call starts. */

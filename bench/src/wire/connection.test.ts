@@ -1,12 +1,22 @@
-import { createServer, type Http2Server, type ServerHttp2Stream } from "node:http2";
+import { once } from "node:events";
+import {
+  createServer,
+  type Http2Server,
+  type Http2Session,
+  type ServerHttp2Stream,
+} from "node:http2";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { callOnce } from "../load/call-once.ts";
 import { runClosedLoop } from "../load/closed-loop.ts";
 import type { CallState } from "../load/operation.ts";
 import { Tally } from "../load/tally.ts";
+import { openWatch } from "../workloads/watch/watching.ts";
 import type { Call } from "./call.ts";
 import { ClientConnection } from "./connection.ts";
+import type { ConnectOptions } from "./session.ts";
+import { MAINTENANCE_MS_MAX, SILENCE_MS_MAX } from "./silence-watch.ts";
 
 /** A server of another make: node:http2, which uses Huffman coding and its own dynamic table. */
 let server: Http2Server | undefined;
@@ -24,7 +34,7 @@ function framed(message: Buffer): Buffer {
 }
 
 /** Echoes; "/test/Fail" responds with a status and no message. */
-async function connect({ followsGoaway = false } = {}): Promise<ClientConnection> {
+async function connect(options: Partial<ConnectOptions> = {}): Promise<ClientConnection> {
   const echo = createServer();
   server = echo;
   echo.on("stream", (stream: ServerHttp2Stream, headers) => {
@@ -50,7 +60,7 @@ async function connect({ followsGoaway = false } = {}): Promise<ClientConnection
   connection = await ClientConnection.connect({
     endpoint: `127.0.0.1:${port}`,
     nowMs: nodeClock.nowMs,
-    followsGoaway,
+    ...options,
   });
   return connection;
 }
@@ -178,12 +188,94 @@ describe("after a graceful GOAWAY", () => {
     expect(await Promise.all(echoes)).toEqual(["a12", "b12"]);
   });
 
+  it("sends a call again that crossed a warning GOAWAY, if the server has stopped reading", async () => {
+    const client = await connect({ followsGoaway: true });
+    let session!: Http2Session;
+    server!.once("stream", (stream) => (session = stream.session!));
+    await callOnce(client, "/test/Echo", Buffer.from("a"));
+    session.goaway(0, 2 ** 31 - 1);
+    // Node writes the frame at the end of this turn, and the client reads it after that.
+    await new Promise((resolve) => setImmediate(resolve));
+    expect(String(await callOnce(client, "/test/Echo", Buffer.from("b")))).toBe("b");
+  });
+
+  it("does not repeat a slow call of a server that has warned of a GOAWAY", async () => {
+    const client = await connect({ followsGoaway: true });
+    const [echo] = server!.listeners("stream") as ((...args: unknown[]) => void)[];
+    let [calls, pings] = [0, 0];
+    server!.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers) => {
+      calls++;
+      stream.session!.on("ping", () => ++pings === 2 && echo!(stream, headers));
+      stream.session!.goaway(0, 2 ** 31 - 1);
+    });
+    expect(String(await callOnce(client, "/test/Echo", Buffer.from("a")))).toBe("a");
+    expect(calls).toBe(1);
+  });
+
   it("ends the waiting calls if no new connection can be made", async () => {
     const { client } = await retiringAfter(1);
     await callOnce(client, "/test/Echo", Buffer.from("x"));
     server!.close();
     await expect(callOnce(client, "/test/Echo", Buffer.from("x"))).rejects.toThrow(/be reached/);
     expect(client.closedBecause).toContain("can't be reached");
+  });
+});
+
+describe("a silent server", () => {
+  beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
+  afterEach(() => void vi.useRealTimers());
+
+  /** Echoes "/test/Echo", and sends `first` and nothing more on any other stream. */
+  async function connectToSilent(first?: Buffer): Promise<ClientConnection> {
+    const client = await connect();
+    const [echo] = server!.listeners("stream") as ((...args: unknown[]) => void)[];
+    server!.removeAllListeners("stream").on("stream", (stream: ServerHttp2Stream, headers) => {
+      stream.on("error", () => undefined);
+      if (headers[":path"] === "/test/Echo") return echo!(stream, headers);
+      stream.respond({ ":status": 200 });
+      if (first) stream.write(framed(first));
+    });
+    return client;
+  }
+
+  it.each([undefined, { skipVerify: true }])("fails the handshake, with TLS %j", async (tls) => {
+    const mute = createTcpServer((socket) => socket.resume().on("error", () => undefined));
+    onTestFinished(() => void mute.close());
+    await once(mute.listen(0, "127.0.0.1"), "listening");
+    const endpoint = `127.0.0.1:${(mute.address() as AddressInfo).port}`;
+    const connecting = ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
+    await once(mute, "connection");
+    vi.advanceTimersByTime(SILENCE_MS_MAX);
+    await expect(connecting).rejects.toThrow(`${endpoint} can't be reached: no handshake for 30 s`);
+  });
+
+  it.each([
+    ["/etcdserverpb.Auth/Authenticate", SILENCE_MS_MAX],
+    ["/etcdserverpb.Maintenance/Defragment", MAINTENANCE_MS_MAX],
+  ])("fails %s, although other calls are served", async (path, limitMs) => {
+    const client = await connectToSilent();
+    const call = callOnce(client, path, Buffer.alloc(0));
+    for (let i = 0; i < 3; i++) {
+      vi.advanceTimersByTime(limitMs / 3);
+      await callOnce(client, "/test/Echo", Buffer.from("x"));
+    }
+    vi.advanceTimersByTime(SILENCE_MS_MAX);
+    await expect(call).rejects.toThrow(`${path} got no response for ${limitMs / 1000} s`);
+  });
+
+  it.each([
+    [1, undefined],
+    [2, "/etcdserverpb.Watch/Watch got no response for 30 s"],
+  ])("fails a watch of %d watchers only if one is not created", async (watchers, fault) => {
+    const client = await connectToSilent(Buffer.from("0a0218011801", "hex"));
+    const [key, ignore] = [Buffer.from("k"), () => undefined];
+    const watched = { key, rangeEnd: key, watchers, onEvents: ignore, onFault: ignore };
+    const opened = openWatch(client, watched).catch(String);
+    await callOnce(client, "/test/Echo", key);
+    if (fault === undefined) await opened;
+    vi.advanceTimersByTime(MAINTENANCE_MS_MAX);
+    expect(client.closedBecause).toBe(fault);
+    expect(await opened).toEqual(fault && expect.stringContaining(fault));
   });
 });
 

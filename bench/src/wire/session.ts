@@ -1,4 +1,6 @@
 import type { Socket } from "node:net";
+import type { Timer } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import type { FieldList } from "@kvorum/grpc/http2";
 import {
   ChunkPool,
@@ -27,11 +29,12 @@ import { DataReceiver } from "./data-receiver.ts";
 import { MESSAGE_PREFIX_BYTES } from "./message-assembler.ts";
 import { RequestHeads } from "./request-heads.ts";
 import { SendQueue } from "./send-queue.ts";
+import { CHECKS, SILENCE_MS_MAX, SilenceWatch } from "./silence-watch.ts";
 import { StreamRing } from "./stream-ring.ts";
-import { openTransport, type TlsOptions } from "./transport.ts";
+import { addressOf, openTransport, type TlsOptions } from "./transport.ts";
 
 export interface ConnectOptions {
-  /** "host:port". */
+  /** "host:port", or the absolute path of a Unix socket. */
   readonly endpoint: string;
   readonly tls?: TlsOptions | undefined;
   /** Every call carries this token of a user who has logged in. */
@@ -45,6 +48,8 @@ export interface ConnectOptions {
    * request, so it is set only for servers that somebody else runs.
    */
   readonly followsGoaway?: boolean | undefined;
+  /** How long the server may owe the handshake or a response. Default: `SILENCE_MS_MAX`. */
+  readonly silenceMsMax?: number | undefined;
 }
 
 /** Takes over a call that the server has not processed, with its messages and their prefixes. */
@@ -60,6 +65,10 @@ const HEADER_TABLE_BYTES = 4096;
 const HEADER_LIST_BYTES_MAX = 1024 * 1024;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 const NO_BYTES = Buffer.alloc(0);
+/** The last stream id of a GOAWAY that only warns of another one, RFC 9113 section 6.8. */
+const STREAM_ID_MAX = 2 ** 31 - 1;
+/** Several round trips, even to another continent. */
+const PING_WITHIN_MS = 1000;
 
 /**
  * A gRPC client over one HTTP/2 connection, made to cost a small part of what a server costs: one
@@ -88,6 +97,9 @@ export class Http2Session {
     listBytesMax: HEADER_LIST_BYTES_MAX,
   });
   readonly #parser: FrameParser;
+  readonly #silence: SilenceWatch;
+  #silenceTimer: Timer | undefined;
+  #probeTimer: Timer | undefined;
   #heads: RequestHeads | undefined;
   #socket: Socket | undefined;
   #nextStreamId = 1;
@@ -107,7 +119,8 @@ export class Http2Session {
     this.#nowMs = options.nowMs;
     this.#windowBytes = options.windowBytes ?? WINDOW_BYTES;
     this.#isSecure = options.tls !== undefined;
-    this.#authority = options.endpoint;
+    this.#authority = "path" in addressOf(options.endpoint) ? "localhost" : options.endpoint;
+    this.#silence = new SilenceWatch(options.silenceMsMax ?? SILENCE_MS_MAX);
     this.#token = options.token;
     this.arrivedMs = options.nowMs();
     const sink = { onFrame: this.#onFrame.bind(this) };
@@ -121,21 +134,26 @@ export class Http2Session {
    */
   static async connect(options: ConnectOptions, move?: MoveCall): Promise<Http2Session> {
     const connection = new Http2Session(options, move);
-    const split = options.endpoint.lastIndexOf(":");
-    const settings = new Promise<void>((resolve) => {
-      connection.#onSettings = resolve;
-    });
-    connection.#socket = await openTransport({
-      host: options.endpoint.slice(0, split).replace(/^\[(.*)\]$/, "$1"),
-      port: Number(options.endpoint.slice(split + 1)),
-      tls: options.tls,
+    const { endpoint, tls, silenceMsMax = SILENCE_MS_MAX } = options;
+    const settings = Promise.withResolvers<void>();
+    connection.#onSettings = settings.resolve;
+    connection.#socket = openTransport({
+      endpoint,
+      tls,
+      onOpen: () => connection.#greet(),
       onBytes: (bytes, length) => connection.#onBytes(bytes, length),
       onClosed: (reason) => connection.#onClosed(reason),
     });
-    connection.#greet();
-    await settings;
+    let checks = 0;
+    connection.#silenceTimer = nodeClock.every(silenceMsMax / CHECKS, () => {
+      if (connection.#heads !== undefined) connection.#checkSilence();
+      else if (++checks === CHECKS) connection.#fail(`no handshake for ${silenceMsMax / 1000} s`);
+    });
+    await settings.promise;
     if (connection.#closedBecause !== undefined && !connection.isRetired) {
-      throw new BenchError("CONNECTION", connection.#closedBecause);
+      connection.close();
+      const reason = connection.#closedBecause;
+      throw new BenchError("CONNECTION", `${endpoint} can't be reached: ${reason}`);
     }
     return connection;
   }
@@ -203,9 +221,26 @@ export class Http2Session {
    */
   close(): void {
     this.#closedBecause ??= "closed by the client";
-    this.#streams.takeAll();
-    this.#unconfirmed.clear();
+    this.#release();
     this.#socket?.destroy();
+  }
+
+  /** Stops the timers, and takes the calls that were open. */
+  #release(): Call[] {
+    this.#silenceTimer?.clear();
+    this.#probeTimer?.clear();
+    this.#unconfirmed.clear();
+    return this.#streams.takeAll();
+  }
+
+  #checkSilence(): void {
+    const fault = this.#silence.check(this.#streams.oldestWaiting());
+    if (fault !== undefined) this.#fail(fault);
+  }
+
+  #fail(reason: string): void {
+    this.#socket?.destroy();
+    this.#onClosed(reason);
   }
 
   #greet(): void {
@@ -273,8 +308,7 @@ export class Http2Session {
     } catch (error) {
       const isProtocol = error instanceof BenchError && error.code === "PROTOCOL";
       if (!isProtocol && !(error instanceof Http2Error)) throw error;
-      this.#socket?.destroy();
-      this.#onClosed(error.message);
+      this.#fail(error.message);
     }
     this.#isInTurn = false;
     this.flush();
@@ -300,6 +334,7 @@ export class Http2Session {
     this.#account(to - from);
     const call = this.#streams.get(streamId);
     if (call === undefined) return;
+    this.#silence.onData(streamId);
     this.#accountStream(streamId, to - from);
     const start = flags & Flag.PADDED ? from + 1 : from;
     const end = flags & Flag.PADDED ? to - bytes[from]! : to;
@@ -378,6 +413,34 @@ export class Http2Session {
   #retire(lastStreamId: number): void {
     this.isRetired = true;
     this.hasServed = lastStreamId > 0;
+    this.#probeTimer?.clear();
+    this.#probeTimer = undefined;
+    if (lastStreamId === STREAM_ID_MAX) this.#probe();
+    this.#moveCallsAfter(lastStreamId);
+  }
+
+  /**
+   * The second GOAWAY may never come. A proxy on nghttp2 drops the calls that crossed the first one,
+   * and once it has no call left it stops reading, but keeps the connection open. A server that
+   * still works on a call acknowledges pings. So the calls are sent again only if a ping is ignored.
+   */
+  #probe(): void {
+    if (this.#unconfirmed.size === 0) return;
+    const { arrivedMs } = this;
+    writePing(this.#output, Buffer.alloc(8), Flag.NONE);
+    this.flush();
+    const judge = (): void => {
+      if (this.#probeTimer !== timer) return;
+      if (this.arrivedMs > arrivedMs) this.#probe();
+      else this.#moveCallsAfter(0);
+      if (this.#streams.open === 0) this.close();
+    };
+    // If the bench itself has stalled, the acknowledgement is read before the judgement.
+    const timer = nodeClock.after(PING_WITHIN_MS, () => nodeClock.soon(judge));
+    this.#probeTimer = timer;
+  }
+
+  #moveCallsAfter(lastStreamId: number): void {
     for (const [streamId, messages] of this.#unconfirmed) {
       if (streamId <= lastStreamId) continue;
       const call = this.#streams.get(streamId)!;
@@ -420,10 +483,7 @@ export class Http2Session {
     if (this.#closedBecause !== undefined) return;
     this.#closedBecause = reason;
     this.#onSettings?.();
-    this.#unconfirmed.clear();
-    for (const call of this.#streams.takeAll()) {
-      call.onEnd(GrpcStatus.UNAVAILABLE, reason, this);
-    }
+    for (const call of this.#release()) call.onEnd(GrpcStatus.UNAVAILABLE, reason, this);
   }
 }
 

@@ -47,6 +47,15 @@ export class StreamRing {
     this.#open--;
   }
 
+  /** The call with the lowest id among those that wait for a response. */
+  oldestWaiting(): Call | undefined {
+    let oldest: Call | undefined;
+    for (const call of this.#calls) {
+      if (call && !call.isIdle && call.streamId < (oldest?.streamId ?? Infinity)) oldest = call;
+    }
+    return oldest;
+  }
+
   /** Empties the ring; the calls that were open, oldest first. */
   takeAll(): Call[] {
     const calls = this.#calls.filter((call) => call !== undefined);

@@ -2,7 +2,6 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { messageOf } from "@kvorum/base";
 import { checkServerName, explainUntrusted, systemTrustContext } from "@kvorum/base/node";
-import { BenchError } from "../bench-error.ts";
 
 /** What proves the server and, where asked for, the client; PEM. */
 export interface TlsOptions {
@@ -14,11 +13,12 @@ export interface TlsOptions {
 }
 
 export interface TransportOptions {
-  readonly host: string;
-  readonly port: number;
+  readonly endpoint: string;
   readonly tls?: TlsOptions | undefined;
+  readonly onOpen: () => void;
   /** The bytes are valid only during the call. */
   readonly onBytes: (bytes: Buffer, length: number) => void;
+  /** Also if it never opened. */
   readonly onClosed: (reason: string) => void;
 }
 
@@ -31,37 +31,31 @@ let readBuffer: Buffer | undefined;
 /**
  * Connects a socket that reads into one shared buffer, so that reading allocates nothing. TLS has
  * no such way in Node and allocates its chunks.
- * @throws BenchError "CONNECTION"
  */
-export function openTransport(options: TransportOptions): Promise<Socket> {
-  return new Promise((resolve, reject) => {
-    const socket = options.tls === undefined ? openTcp(options) : openTls(options, options.tls);
-    let reason = "the server closed the connection";
-    let isOpen = false;
-    socket.setNoDelay(true);
-    socket.once(options.tls === undefined ? "connect" : "secureConnect", () => {
-      isOpen = true;
-      resolve(socket);
-    });
-    socket.on("error", (error) => {
-      reason = messageOf(error);
-    });
-    socket.once("close", () => {
-      if (isOpen) options.onClosed(reason);
-      else {
-        const where = `${options.host}:${options.port}`;
-        reject(new BenchError("CONNECTION", `${where} can't be reached: ${reason}`));
-      }
-    });
+export function openTransport(options: TransportOptions): Socket {
+  const socket = options.tls === undefined ? openPlain(options) : openTls(options, options.tls);
+  let reason = "the server closed the connection";
+  socket.setNoDelay(true);
+  socket.once(options.tls === undefined ? "connect" : "secureConnect", options.onOpen);
+  socket.on("error", (error) => {
+    reason = messageOf(error);
   });
+  return socket.once("close", () => options.onClosed(reason));
 }
 
-function openTcp({ host, port, onBytes }: TransportOptions): Socket {
+/** Node's options for "host:port", or for the absolute path of a Unix socket. */
+export function addressOf(endpoint: string): { path: string } | { host: string; port: number } {
+  if (endpoint.startsWith("/")) return { path: endpoint };
+  const split = endpoint.lastIndexOf(":");
+  const host = endpoint.slice(0, split).replace(/^\[(.*)\]$/, "$1");
+  return { host, port: Number(endpoint.slice(split + 1)) };
+}
+
+function openPlain({ endpoint, onBytes }: TransportOptions): Socket {
   readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES);
   const shared = readBuffer;
   return connectTcp({
-    host,
-    port,
+    ...addressOf(endpoint),
     onread: {
       buffer: shared,
       callback: (length) => {
@@ -72,10 +66,9 @@ function openTcp({ host, port, onBytes }: TransportOptions): Socket {
   });
 }
 
-function openTls({ host, port, onBytes }: TransportOptions, tls: TlsOptions): Socket {
+function openTls({ endpoint, onBytes }: TransportOptions, tls: TlsOptions): Socket {
   const socket = connectTls({
-    host,
-    port,
+    ...addressOf(endpoint),
     ALPNProtocols: ["h2"],
     rejectUnauthorized: tls.skipVerify !== true,
     secureContext: contextOf(tls),

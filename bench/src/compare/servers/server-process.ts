@@ -1,4 +1,5 @@
 import type { ChildProcess } from "node:child_process";
+import { statSync } from "node:fs";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../../bench-error.ts";
 import { ClientConnection } from "../../wire/connection.ts";
@@ -14,6 +15,8 @@ import type { Target } from "./target.ts";
 const READY_WITHIN_MS = 600_000;
 /** Milliseconds that a server may take to end after SIGTERM, for the same reason. */
 const STOP_WITHIN_MS = 120_000;
+/** A restore gets `READY_WITHIN_MS`, and the time for its file at this rate. */
+const RESTORED_BYTES_PER_SECOND_MIN = 5e6;
 const LOG_CHARS_KEPT = 20_000;
 
 /** A server as a process of its own on loopback ports, on one data directory. */
@@ -95,10 +98,10 @@ export async function startServer(target: Target, options: StartOptions): Promis
     new BenchError("SERVER", `${target.name} ${what}\n${log()}`.trimEnd());
   const endpoint = `127.0.0.1:${port}`;
   // The kill also ends a connection that the kernel has accepted but the server never serves.
-  const late = nodeClock.after(READY_WITHIN_MS, () => child.kill("SIGKILL"));
+  const late = nodeClock.after(READY_WITHIN_MS, () => signalGroup(child, "SIGKILL"));
   // A member without a quorum does not respond at all, so this can't wait for the next poll.
-  options.signal?.addEventListener("abort", () => child.kill("SIGKILL"));
-  if (options.signal?.aborted) child.kill("SIGKILL");
+  options.signal?.addEventListener("abort", () => signalGroup(child, "SIGKILL"));
+  if (options.signal?.aborted) signalGroup(child, "SIGKILL");
   // Another program may have taken the port, and may never respond.
   const ended = exited.then(() => false);
   while (!(await Promise.race([responds(endpoint, place, options), ended]))) {
@@ -116,7 +119,7 @@ export async function startServer(target: Target, options: StartOptions): Promis
     if (hasEnded) throw failure("ended by itself");
     child.kill(signal);
     signalGroup(child, "SIGCONT");
-    const timer = nodeClock.after(STOP_WITHIN_MS, () => child.kill("SIGKILL"));
+    const timer = nodeClock.after(STOP_WITHIN_MS, () => signalGroup(child, "SIGKILL"));
     await exited;
     timer.clear();
   };
@@ -158,7 +161,13 @@ async function restore(
   ];
   const child = spawnGroup(utility.command, args);
   const log = keepLog(child);
+  const limitMs = READY_WITHIN_MS + (1000 * statSync(file).size) / RESTORED_BYTES_PER_SECOND_MIN;
+  const late = nodeClock.after(limitMs, () => signalGroup(child, "SIGKILL"));
   const code = await new Promise((resolve) => child.once("close", resolve));
+  late.clear();
+  if (nodeClock.nowMs() - startMs > limitMs) {
+    throw new BenchError("SERVER", `${name} was not restored in ${Math.round(limitMs / 1000)} s`);
+  }
   if (code !== 0) throw new BenchError("SERVER", `${name} was not restored\n${log()}`.trimEnd());
   return nodeClock.nowMs() - startMs;
 }

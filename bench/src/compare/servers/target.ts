@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../../bench-error.ts";
+import { SILENCE_MS_MAX } from "../../wire/silence-watch.ts";
 import type { SettingPosition } from "../run-record.ts";
 import { shownSetting, splitContender } from "./server-settings.ts";
 
@@ -177,7 +178,8 @@ function etcdOnPath(): string[] {
 export async function versionOf({ command, versionArgs, version, env }: Target): Promise<string> {
   if (version !== undefined) return version;
   try {
-    const { stdout } = await promisify(execFile)(command, [...versionArgs], { env });
+    const limits = { timeout: SILENCE_MS_MAX, killSignal: "SIGKILL" } as const;
+    const { stdout } = await promisify(execFile)(command, [...versionArgs], { env, ...limits });
     const versions = [...stdout.matchAll(/^(?!Go )\w+ Version: (\S+)$/gm)];
     // Kvorum names the etcd whose API it speaks first, and itself last.
     return versions.at(-1)?.[1] ?? "unknown";

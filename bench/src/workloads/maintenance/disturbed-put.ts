@@ -3,6 +3,7 @@ import { nodeClock } from "@kvorum/base/node";
 import type { LoadOptions } from "../../load/load-options.ts";
 import type { Band, LoadResult } from "../../load/load-result.ts";
 import { createSource, runLoad } from "../../load/session.ts";
+import { MAINTENANCE_MS_MAX } from "../../wire/silence-watch.ts";
 import { putOperation } from "../kv/put-operation.ts";
 import type { Workload } from "../workload.ts";
 import { beside, comparedWith, type Disturbance } from "./beside.ts";
@@ -48,7 +49,9 @@ async function runDisturbed(load: LoadOptions, disturb: Disturbance): Promise<Lo
   const onMeasuring = (): void => {
     startMs = nodeClock.nowMs();
   };
-  const run = () => runLoad(load, () => operation, { onMeasuring });
+  // etcd serves nothing while it defragments, however long that takes.
+  const patient = { ...load, silenceMsMax: MAINTENANCE_MS_MAX };
+  const run = () => runLoad(patient, () => operation, { onMeasuring });
   const { bands, ...result } = await beside(load, disturb, run);
   const spentMs = bands.reduce((sum, { fromMs, toMs }) => sum + toMs - fromMs, 0);
   const figures = {

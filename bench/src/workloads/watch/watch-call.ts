@@ -65,6 +65,10 @@ export class WatchCall implements Call {
     this.#revisions = new Array<number>(options.watchers).fill(0);
   }
 
+  get isIdle(): boolean {
+    return this.#created >= this.#options.watchers;
+  }
+
   get requestBytesMax(): number {
     return this.#create.length;
   }
