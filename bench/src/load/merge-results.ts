@@ -24,6 +24,7 @@ export function mergeResults(results: readonly LoadResult[]): LoadResult {
     ratePerSecond: count / seconds,
     total: sum((result) => result.total),
     writes: sum((result) => result.writes),
+    ...(results[0]!.putBytes !== undefined && { putBytes: sum((result) => result.putBytes!) }),
     errors,
     processesCpuSeconds: sum((result) => result.processesCpuSeconds ?? 0),
     figures: mergeFigures(results.map((result) => result.figures)),
