@@ -1,5 +1,5 @@
 import { BackendError, loadZstd } from "@kvorum/backends";
-import type { LoadOptions } from "../load/load-options.ts";
+import { type LoadOptions, valueSizeOf } from "../load/load-options.ts";
 import { createSource } from "../load/session.ts";
 import { formatBytes } from "../report/format.ts";
 import { snapshotDataset } from "../snapshot/snapshot-dataset.ts";
@@ -34,19 +34,19 @@ export function generatedData(load: Omit<LoadOptions, "endpoints">): AdviceData 
   const { keyCount, keyBytes, valueBytes, entropy } = load;
   const { keys, values } = createSource({ ...load, endpoints: [] });
   const examples = Array.from({ length: GENERATED_EXAMPLES }, (_, i) => {
-    const value = Buffer.alloc(valueBytes);
-    values.write(value, 0);
+    const value = Buffer.alloc(values.bytesOf(i));
+    values.write(value, 0, value.length);
     return { key: keys.key(i), value };
   });
   const kind = entropy === 1 ? "random" : `${Math.round(entropy * 100)} % random`;
   return {
-    description: `${keyCount.toLocaleString("en-US")} keys with ${kind} values of ${valueBytes} bytes`,
+    description: `${keyCount.toLocaleString("en-US")} keys with ${kind} values of ${valueSizeOf(load)} bytes`,
     writes: "",
     shape: { keyCount, keyBytes, valueBytes },
     examples,
     dataset: undefined,
     storeBytes: keyCount * (keyBytes + valueBytes),
-    putBytesMax: keyBytes + valueBytes,
+    putBytesMax: keyBytes + values.bytesMax,
   };
 }
 

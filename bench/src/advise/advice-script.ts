@@ -3,9 +3,10 @@ import { BenchError } from "../bench-error.ts";
 import { type Row, rowAlone, rowAt, type Setting } from "../compare/settings.ts";
 import { COLD_GETS } from "../engines/cold-gets.ts";
 import { runEngineProcess } from "../engines/run-engines.ts";
+import { engineLoadOf } from "../engines/step.ts";
 import type { ReplayPlan } from "../replay/replay-plan.ts";
 import { findWorkloads } from "../workloads/catalogue.ts";
-import { FILL } from "../workloads/kv/kv-workloads.ts";
+import { FILL } from "../workloads/kv/fill.ts";
 import {
   COMPACTION,
   overwrite,
@@ -66,8 +67,7 @@ const COLD_READS: Workload = {
   needsEngine: true,
   async run(context) {
     const { backend, dataDir } = ownServer(context);
-    const { keyCount, valueBytes, entropy } = context.load;
-    const task = { backend: backend!, keyCount, valueBytes, entropy, only: COLD_GETS.name };
+    const task = { ...engineLoadOf(context.load), backend: backend!, only: COLD_GETS.name };
     const { results, skipped, failure, signal } = await runEngineProcess(task, dirname(dataDir));
     // A Ctrl-C reaches the engine's process too, which is no fault of the engine.
     if (signal === "SIGINT") throw new BenchError("MISSING", "interrupted");

@@ -137,7 +137,7 @@ const DEFAULT_ENGINE = "lmdb";
 
 /** The reference, which wins a tie, is the default engine if that is among them. */
 async function contendersOf(flags: Flags): Promise<Target[]> {
-  const targets = await targetsOf(flags, "persistent");
+  const targets = await targetsOf(flags);
   const volatile = targets.find(({ isPersistent }) => !isPersistent);
   if (volatile !== undefined) {
     const name = shortName(volatile.name);

@@ -165,7 +165,7 @@ it.each([1, 2])("merges the slices of %d generator processes into one run", asyn
 
 it("leaves out a default engine that can't be loaded, but not one that was named", async () => {
   const printed = captureOutput();
-  const targets = await targetsOf({ "no-etcd": true }, "persistent");
+  const targets = await targetsOf({ "no-etcd": true });
   expect(targets.map(({ backend }) => backend)).toEqual(["lmdb", "leveldb"]);
   expect(printed()).toContain("sqlite is left out");
   await expect(targetsOf({ engines: "lmdb,sqlite" })).rejects.toThrow("--engines sqlite can't");

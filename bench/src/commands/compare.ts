@@ -32,7 +32,7 @@ export async function compare(line: CommandLine): Promise<number> {
   warnOfIgnoredFlags(given, members.flatMap(chosen));
   const roundTripMs = roundTripOf(flags, members);
   const { snapshot } = flags;
-  const all = await targetsOf(flags, snapshot === undefined ? undefined : "persistent");
+  const all = await targetsOf(flags);
   const targets = snapshot === undefined ? all : restorable(all, flags);
   const data =
     snapshot === undefined ? undefined : await snapshotData(snapshot, points[0]!.load.seed);

@@ -27,7 +27,7 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
   if (another !== undefined) {
     throw new BenchError("USAGE", `--members ${flags.members}: a replay takes one size, 1 or 3`);
   }
-  const targets = restorable(await targetsOf(flags, "persistent"), flags);
+  const targets = restorable(await targetsOf(flags), flags);
   const changeLog = await readChangeLog(path);
   if (changeLog.steps.length === 0) {
     const reason = changeLog.revisions === 0 ? "it has none" : "its newest writes only delete keys";

@@ -1,4 +1,5 @@
 import { cpus, release, totalmem } from "node:os";
+import { valueSizeOf } from "../load/load-options.ts";
 import type { ComparisonOptions, Session } from "./comparison-session.ts";
 import type { Comparison, ReportedTarget } from "./run-record.ts";
 import { versionOf } from "./servers/target.ts";
@@ -30,12 +31,12 @@ export function describeOptions(options: Asked): Comparison["options"] {
 function describeLoad(options: Asked): Comparison["options"] {
   const { load, rounds, isSecure, settings } = options;
   const swept = settings.flatMap(({ rows }) => rows.filter(({ point }) => point !== undefined));
-  const each = (
-    name: Exclude<keyof typeof load, "tls" | "user" | "token" | "followsGoaway" | "isSequential">,
-  ) => {
-    const values = new Set(swept.map((row) => row.load?.[name]));
-    return values.size > 1 ? [...values].join(", ") : load[name]!;
+  const loads = swept.map((row) => ({ ...load, ...row.load }));
+  const listed = (of: (one: typeof load) => string | number | undefined) => {
+    const values = new Set(loads.map(of));
+    return values.size > 1 ? [...values].join(", ") : of(load)!;
   };
+  const each = (name: keyof typeof load) => listed((one) => one[name] as string | number);
   return {
     rounds,
     members: [...new Set(settings.map((setting) => setting.members))].join(" and "),
@@ -48,11 +49,11 @@ function describeLoad(options: Asked): Comparison["options"] {
     loop: load.ratePerSecond === undefined ? "closed" : `open, ${each("ratePerSecond")}/s`,
     keys: each("keyCount"),
     keyBytes: each("keyBytes"),
-    valueBytes: each("valueBytes"),
+    valueBytes: listed(valueSizeOf),
     ...(options.snapshotPath === undefined
       ? { incompressibleShare: each("entropy") }
       : { data: "a snapshot; the sizes are the means of its writes" }),
-    ...(load.isSequential && { keyOrder: "sequential" }),
+    ...(load.distribution && { distribution: each("distribution") }),
     seed: each("seed"),
   };
 }

@@ -5,7 +5,7 @@ import { nodeClock, thisBuild } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
 import type { YieldTurn } from "../load/sliced-load.ts";
 import { writePrivateCopy } from "../snapshot/private-copy.ts";
-import { FILL, prime } from "../workloads/kv/kv-workloads.ts";
+import { FILL, prime } from "../workloads/kv/fill.ts";
 import type { ComparisonOptions, Session } from "./comparison-session.ts";
 import { describeMachine, describeOptions, describeTargets, redacted } from "./describe.ts";
 import { measureRun, type RunOptions } from "./measure-run.ts";

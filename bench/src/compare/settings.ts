@@ -1,6 +1,6 @@
 import { BenchError } from "../bench-error.ts";
 import type { LoadOptions } from "../load/load-options.ts";
-import { FILL } from "../workloads/kv/kv-workloads.ts";
+import { FILL } from "../workloads/kv/fill.ts";
 import type { Workload } from "../workloads/workload.ts";
 import type { Side } from "./measure-run.ts";
 import type { ReportedWorkload } from "./run-record.ts";

@@ -1,16 +1,16 @@
 import { type Engine, type FastBackend, type Op, packedOf, type ScanBatch } from "@kvorum/backends";
-import { bigintToBytes, createPrng, equalBytes, utf8 } from "@kvorum/base";
+import { bigintToBytes, createPrng, equalBytes, type Prng, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
 import { directoryBytes, processUsage, usedBetween } from "../compare/usage/process-usage.ts";
+import { type Picker, pickerOf } from "../load/distributions.ts";
+import { KeySpace } from "../load/key-space.ts";
 import { ValuePool } from "../load/value-pool.ts";
+import type { EngineLoad } from "./step.ts";
 
-export interface CheckedStoreOptions {
+export interface CheckedStoreOptions extends EngineLoad {
   readonly engine: Engine;
   readonly directory: string;
-  readonly valueBytes: number;
-  /** The fraction of a value that can't be compressed. */
-  readonly entropy: number;
 }
 
 /**
@@ -34,10 +34,11 @@ const APPLIED_INDEX_KEY = utf8("consistent_index");
  * @throws BenchError "CHECK" for a wrong result; whatever the engine throws
  */
 export class CheckedStore {
-  /** The size of a key and its value. */
+  /** The mean size of a record: its revision, and a user's key and value. */
   readonly recordBytes: number;
   readonly #options: CheckedStoreOptions;
-  readonly #prng = createPrng(1);
+  readonly #prng: Prng;
+  readonly #pick: Picker;
   readonly #values: readonly Buffer[];
   /** `meterWrites` since the store was created. */
   readonly writeAmplification: () => number | undefined;
@@ -56,18 +57,20 @@ export class CheckedStore {
   }
 
   private constructor(options: CheckedStoreOptions, backend: FastBackend) {
-    const { valueBytes, entropy } = options;
-    this.recordBytes = keyOf(0).length + valueBytes;
+    const { keyCount, keyBytes, valueBytes } = options;
+    this.recordBytes = keyOf(0).length + keyBytes + valueBytes;
+    this.#prng = createPrng(options.seed);
+    this.#pick = pickerOf(options.distribution, keyCount);
     this.#options = options;
     this.#backend = backend;
     this.writeAmplification = this.meterWrites();
-    const pool = new ValuePool({ valueBytes, entropy, prng: this.#prng });
+    const pool = new ValuePool({ ...options, prng: this.#prng });
+    const keys = new KeySpace({ count: keyCount, keyBytes });
     const length = Math.min(DISTINCT_VALUES_MAX, Math.ceil(DISTINCT_BYTES / this.recordBytes));
     this.#values = Array.from({ length }, (_, number) => {
-      const value = Buffer.allocUnsafe(valueBytes);
-      pool.write(value, 0);
-      // Even without entropy, a neighbour's value must not pass for the right one.
-      if (valueBytes >= 2) value.writeUInt16LE(number);
+      const value = Buffer.allocUnsafe(keyBytes + pool.bytesOf(number));
+      // Even without entropy, the key keeps a neighbour's value from passing for the right one.
+      pool.write(value, keys.write(value, 0, number), value.length - keyBytes);
       return value;
     });
   }
@@ -108,14 +111,16 @@ export class CheckedStore {
   async remove(revisions: Uint32Array): Promise<number[]> {
     const { deletedBytesMax = Number.POSITIVE_INFINITY } = this.#backend.capabilities;
     const opsMax = Math.ceil(Math.min(COMMIT_RECORDS_MAX, deletedBytesMax / this.recordBytes));
-    const deleted = new Uint8Array(this.#revisions);
-    deleted.set(this.#deleted);
-    this.#deleted = deleted;
+    if (this.#deleted.length < this.#revisions) {
+      const larger = new Uint8Array(2 * this.#revisions);
+      larger.set(this.#deleted);
+      this.#deleted = larger;
+    }
     const times: number[] = [];
     for (let from = 0; from < revisions.length; from += opsMax) {
       const ops: Op[] = [];
       for (const revision of revisions.subarray(from, from + opsMax)) {
-        deleted[revision] = 1;
+        this.#deleted[revision] = 1;
         ops.push({ bucket: "key", key: keyOf(revision), value: undefined });
       }
       const bytes = ops.length * this.recordBytes;
@@ -141,9 +146,9 @@ export class CheckedStore {
     return found.map(([, endMs]) => endMs - startMs);
   }
 
-  /** Gets `count` random revisions below `end`. */
+  /** Gets `count` revisions below `end`, chosen by the load's distribution. */
   readRandom(count: number, end = this.#revisions): number {
-    const revisions = Array.from({ length: count }, () => this.#prng.below(end));
+    const revisions = Array.from({ length: count }, () => this.#pick(this.#prng, end, 1));
     const keys = revisions.map(keyOf);
     const startMs = nodeClock.nowMs();
     const values = keys.map((key) => this.#backend.get("key", key));

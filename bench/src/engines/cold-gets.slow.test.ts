@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createMemoryEngine, type Engine, loadEngine, MemoryDisk } from "@kvorum/backends";
 import { expect, it, onTestFinished } from "vitest";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
 import { measureEngine } from "./measure-engine.ts";
 import type { StepResult } from "./step.ts";
 
@@ -15,7 +16,7 @@ const hasDisk = process.platform === "linux" && !isTmpfs(tmpdir());
 async function readCold(engine: Engine, { parent = tmpdir(), keyCount = 800 } = {}) {
   const directory = mkdtempSync(join(parent, "kvorum-cold-"));
   onTestFinished(() => rmSync(directory, { recursive: true }));
-  const task = { directory, keyCount, valueBytes: 4000, entropy: 1, only: "get-cold" };
+  const task = { ...DEFAULT_LOAD, directory, keyCount, valueBytes: 4000, only: "get-cold" };
   const results: StepResult[] = [];
   await measureEngine(engine, task, async (_, run) => void results.push(await run()));
   return results;

@@ -50,7 +50,7 @@ export function coldRecords(keyCount: number, recordBytes: number): number {
 }
 
 /** Revisions at even distances, so that no two share a page or block, in random order. */
-function spreadOver({ store, only }: StepContext): number[] {
+function spreadOver({ store, only, seed }: StepContext): number[] {
   const [records, storeBytes] = [store.revisions, store.diskBytes()];
   const gets = Math.min(GETS.max, records, Math.floor(storeBytes / STORE_BYTES_PER_GET));
   if (gets < GETS.min) {
@@ -59,7 +59,7 @@ function spreadOver({ store, only }: StepContext): number[] {
     const remedy = only === undefined ? "give more --keys" : "--exceeds-memory uses a larger store";
     throw new BenchError("MISSING", `${stored} are too few for cold reads: ${remedy}`);
   }
-  const prng = createPrng(1);
+  const prng = createPrng(seed);
   const revisions: number[] = [];
   for (let i = 0; i < gets; i++)
     revisions.splice(prng.below(i + 1), 0, Math.floor((i * records) / gets));

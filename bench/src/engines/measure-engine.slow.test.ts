@@ -12,6 +12,7 @@ import {
 } from "@kvorum/backends";
 import { nodeClock } from "@kvorum/base/node";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { DEFAULT_LOAD } from "../load/load-options.ts";
 import { measureEngine } from "./measure-engine.ts";
 import type { StepResult } from "./step.ts";
 import { ENGINE_STEPS } from "./steps.ts";
@@ -42,6 +43,8 @@ async function measure(change: Change, { persistent = true, entropy = 1, isStead
   };
   const results = new Map<string, StepResult>();
   const task = {
+    ...DEFAULT_LOAD,
+    seconds: 0,
     directory,
     keyCount: 100,
     valueBytes: 64,
@@ -218,7 +221,7 @@ describe("the steady state", () => {
   });
 
   it("reports the disk at the end and at its peak, against the live records", async () => {
-    const liveBytes = 100 * (17 + 64);
+    const liveBytes = 100 * (17 + 16 + 64);
     const result = await steady((backend, { opening }) => ({
       stat: () => ({ ...backend.stat(), sizeBytes: (opening === 1 ? 5 : 2) * liveBytes }),
     }));

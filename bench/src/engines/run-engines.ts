@@ -13,7 +13,7 @@ import { processUsage } from "../compare/usage/process-usage.ts";
 import { TurnMeter } from "../compare/usage/turn-meter.ts";
 import { timedResult } from "../load/load-result.ts";
 import type { EngineMessage, EngineRequest } from "./engine-process.ts";
-import type { StepResult } from "./step.ts";
+import { engineLoadOf, type StepResult } from "./step.ts";
 import { ENGINE_STEPS } from "./steps.ts";
 
 const SCRIPT = fileURLToPath(new URL("./engine-process.ts", import.meta.url));
@@ -51,8 +51,7 @@ function hasFailed({ failures }: Pick<Comparison, "failures">, name: string): bo
 }
 
 async function runRound(session: Session, target: Target, round: number): Promise<void> {
-  const { keyCount, valueBytes, entropy } = session.options.load;
-  const task = { backend: target.backend!, keyCount, valueBytes, entropy };
+  const task = { ...engineLoadOf(session.options.load), backend: target.backend! };
   const outcome = await runEngineProcess(task, session.directory);
   const { results, skipped, step, failure, otherCores } = outcome;
   const run = { target: target.name, round };

@@ -1,10 +1,11 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { pickerOf } from "../load/distributions.ts";
 import type { TimelinePoint } from "../load/tally.ts";
 import { awaitBackgroundWork, ownActivity } from "./background-work.ts";
 import type { EngineStep, StepContext, StepResult } from "./step.ts";
 
-/** How often the store's size is overwritten. */
+/** How often the store's size is overwritten, unless `seconds` asks for more. */
 const TURNOVERS = 4;
 /** So the past revisions reach a quarter of the live records. */
 const COMPACTIONS_PER_TURNOVER = 4;
@@ -58,18 +59,20 @@ async function runSteadyState(context: StepContext): Promise<StepResult> {
   };
 }
 
-async function turnOver({ store, keyCount, commitRecords }: StepContext) {
-  const prng = createPrng(1);
+async function turnOver(context: StepContext) {
+  const { store, keyCount, commitRecords, seconds } = context;
+  const [prng, pick] = [createPrng(context.seed), pickerOf(context.distribution, keyCount)];
   const revisionOfKey = Uint32Array.from({ length: keyCount }, (_, key) => key);
   const overwrites = Math.ceil(keyCount / COMPACTIONS_PER_TURNOVER);
   const timeline: TimelinePoint[] = [];
   const latenciesMs: number[] = [];
   const startMs = nodeClock.nowMs();
   let peakBytes = 0;
-  for (let cycle = 0; cycle < TURNOVERS * COMPACTIONS_PER_TURNOVER; cycle++) {
+  const isEarly = (): boolean => nodeClock.nowMs() < startMs + seconds * 1000;
+  for (let cycle = 0; cycle < TURNOVERS * COMPACTIONS_PER_TURNOVER || isEarly(); cycle++) {
     const fromMs = nodeClock.nowMs() - startMs;
     const replaced = Uint32Array.from({ length: overwrites }, (_, i) => {
-      const key = prng.below(keyCount);
+      const key = pick(prng, keyCount, 1);
       const old = revisionOfKey[key]!;
       revisionOfKey[key] = store.revisions + i;
       return old;

@@ -1,16 +1,22 @@
 import type { Engine } from "@kvorum/backends";
 import type { RunRecord } from "../compare/run-record.ts";
+import type { LoadOptions } from "../load/load-options.ts";
 import type { LoadResult } from "../load/load-result.ts";
 import type { Workload } from "../workloads/workload.ts";
 import type { CheckedStore } from "./checked-store.ts";
 
+/** The options of a load that mean something without a server. */
+export function engineLoadOf(load: Omit<LoadOptions, "endpoints">) {
+  const { keyCount, keyBytes, valueBytes, valueRange, entropy, distribution, seed, seconds } = load;
+  return { keyCount, keyBytes, valueBytes, valueRange, entropy, distribution, seed, seconds };
+}
+
+export type EngineLoad = Pick<LoadOptions, keyof ReturnType<typeof engineLoadOf>>;
+
 /** One round of one engine. */
-export interface EngineTask {
+export interface EngineTask extends EngineLoad {
   /** Exists, and is empty. */
   readonly directory: string;
-  readonly keyCount: number;
-  readonly valueBytes: number;
-  readonly entropy: number;
   /** The only step to run. Default: all. */
   readonly only?: string;
 }

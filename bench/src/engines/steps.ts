@@ -7,8 +7,7 @@ import { COLD_GETS } from "./cold-gets.ts";
 import { STEADY_STATE } from "./steady-state.ts";
 import type { EngineStep, StepContext, StepResult } from "./step.ts";
 
-/** A row that repeats an operation is short, since processes differ more than repetitions do. */
-const REPEAT = { time: 100, warmupTime: 30, iterations: 1, warmupIterations: 1, throws: true };
+const REPEAT = { warmupTime: 30, iterations: 1, warmupIterations: 1, throws: true };
 const GETS_PER_SAMPLE = 250;
 /** V8 optimizes a get after some thousands of calls; a very slow engine need not wait for that. */
 const GET_WARMUP = { samples: 40, msMax: 1000 };
@@ -28,11 +27,12 @@ export const ENGINE_STEPS: readonly EngineStep[] = [
     run: ({ store, keyCount, commitRecords }) =>
       commit(store, { total: keyCount, each: commitRecords }),
   },
-  { name: "get", title: "gets of random revisions", run: ({ store }) => readRandom(store) },
+  { name: "get", title: "gets of random revisions", run: readRandom },
   {
     name: "scan",
     title: "scans of all revisions",
-    run: ({ store }) => repeat("records", store.revisions, () => store.scan()),
+    run: ({ store, seconds }) =>
+      repeat({ unit: "records", count: store.revisions, seconds }, () => store.scan()),
   },
   {
     name: "get-beside-commits",
@@ -71,10 +71,10 @@ async function commit(
   return timed("records", total - each, () => store.fill(total - each, each));
 }
 
-async function readRandom(store: CheckedStore): Promise<StepResult> {
+async function readRandom({ store, seconds }: StepContext): Promise<StepResult> {
   const sample = (): number => store.readRandom(GETS_PER_SAMPLE);
   for (let i = 0, ms = 0; i < GET_WARMUP.samples && ms < GET_WARMUP.msMax; i++) ms += sample();
-  const result = await repeat("gets", GETS_PER_SAMPLE, sample);
+  const result = await repeat({ unit: "gets", count: GETS_PER_SAMPLE, seconds }, sample);
   // Latencies are taken apart from the rate, which a clock reading for each get would lower.
   const length = Math.min(SINGLY_TIMED_GETS, result.count);
   return { ...result, latenciesMs: Array.from({ length }, () => store.readRandom(1)) };
@@ -150,11 +150,12 @@ async function timed(
  * @param sample does `count` of `unit`, and returns its milliseconds
  */
 async function repeat(
-  unit: string,
-  count: number,
+  { unit, count, seconds }: { unit: string; count: number; seconds: number },
   sample: () => number | Promise<number>,
 ): Promise<StepResult> {
-  const bench = new Bench(REPEAT).add(unit, async () => ({ overriddenDuration: await sample() }));
+  const bench = new Bench({ ...REPEAT, time: seconds * 1000 }).add(unit, async () => ({
+    overriddenDuration: await sample(),
+  }));
   const [task] = await bench.run();
   const { result, runs } = task!;
   assert(result.state === "completed", "tinybench throws unless a task completes");

@@ -1,4 +1,5 @@
 import type { Prng } from "@kvorum/base";
+import { type Distribution, type Picker, pickerOf } from "./distributions.ts";
 
 /** Digits of a key's number; enough for any key space, few enough for the shortest keys. */
 const DIGITS = 10;
@@ -9,32 +10,29 @@ export const KEY_BYTES_MIN = DIGITS;
  * the order of the numbers is the order of the keys and a range of `n` of them has known bounds.
  */
 export class KeySpace {
-  readonly count: number;
+  /** Inserts raise it. */
+  count: number;
   readonly keyBytes: number;
   readonly #prefix: Buffer;
-  readonly #isSequential: boolean;
-  #next = 0;
+  readonly #picker: Picker;
 
   constructor(options: {
     readonly count: number;
     readonly keyBytes: number;
-    readonly isSequential?: boolean;
+    readonly distribution?: Distribution | undefined;
     /** Cut or repeated to fill up the key. */
     readonly prefix?: string;
   }) {
     this.count = options.count;
     this.keyBytes = options.keyBytes;
-    this.#isSequential = options.isSequential ?? false;
+    this.#picker = pickerOf(options.distribution, options.count);
     const length = Math.max(0, options.keyBytes - DIGITS);
     this.#prefix = Buffer.alloc(length, options.prefix ?? "key/");
   }
 
-  /** The number of the key to use next. */
-  pick(prng: Prng): number {
-    if (!this.#isSequential) return prng.below(this.count);
-    const picked = this.#next;
-    this.#next = picked + 1 === this.count ? 0 : picked + 1;
-    return picked;
+  /** The number of the key to use next, or of the first of `span` neighbouring keys. */
+  pick(prng: Prng, span = 1): number {
+    return this.#picker(prng, this.count, span);
   }
 
   /** Writes key `number` at `at`; returns the offset behind it. `count` is the bound behind all. */

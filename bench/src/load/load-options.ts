@@ -1,5 +1,6 @@
 import { BenchError } from "../bench-error.ts";
 import type { TlsOptions } from "../wire/transport.ts";
+import type { Distribution } from "./distributions.ts";
 import { KEY_BYTES_MIN } from "./key-space.ts";
 
 /** What a load does to a server: its width, its length and its data. */
@@ -23,10 +24,14 @@ export interface LoadOptions {
   readonly seconds: number;
   readonly keyCount: number;
   readonly keyBytes: number;
+  /** The size of a value, or the mean of `valueRange`. */
   readonly valueBytes: number;
+  /** Set where the sizes of values are spread evenly between these bounds, which both occur. */
+  readonly valueRange?: readonly [bytesMin: number, bytesMax: number] | undefined;
   /** How much of a value can't be compressed, 0 to 1. */
   readonly entropy: number;
-  readonly isSequential: boolean;
+  /** Undefined leaves it to the workload; most choose their keys uniformly. */
+  readonly distribution?: Distribution | undefined;
   readonly seed: number;
   /** Generator processes that share the connections, for a server that one can't keep busy. */
   readonly processes: number;
@@ -48,10 +53,14 @@ export const DEFAULT_LOAD: Omit<LoadOptions, "endpoints"> = {
   keyBytes: 16,
   valueBytes: 256,
   entropy: 1,
-  isSequential: false,
   seed: 1,
   processes: 1,
 };
+
+/** The size of values as `--value-size` takes it: 256, or "100-10000". */
+export function valueSizeOf(load: Pick<LoadOptions, "valueBytes" | "valueRange">): number | string {
+  return load.valueRange?.join("-") ?? load.valueBytes;
+}
 
 /** The largest value that fits etcd's request limit of 1.5 MiB with its key. */
 const VALUE_BYTES_MAX = 1024 * 1024;
@@ -64,7 +73,8 @@ export function checkLoadOptions(options: LoadOptions): LoadOptions {
     ["processes", options.processes, 1, Math.min(64, options.connections)],
     ["keys", options.keyCount, 1, 1_000_000_000],
     ["key-size", options.keyBytes, KEY_BYTES_MIN, 4096],
-    ["value-size", options.valueBytes, 0, VALUE_BYTES_MAX],
+    ["value-size", options.valueRange?.[1] ?? options.valueBytes, 0, VALUE_BYTES_MAX],
+    ["seed", options.seed, 0, 2 ** 32 - 1],
   ];
   for (const [name, value, min, max] of whole) {
     if (!Number.isInteger(value) || value < min || value > max) {
@@ -73,12 +83,15 @@ export function checkLoadOptions(options: LoadOptions): LoadOptions {
   }
   const { ratePerSecond } = options;
   if (ratePerSecond !== undefined && !(ratePerSecond > 0)) {
-    throw new BenchError("USAGE", "--rate must be above 0");
+    throw new BenchError("USAGE", `--rate ${ratePerSecond}: must be above 0`);
   }
-  if (!(options.warmupSeconds >= 0)) throw new BenchError("USAGE", "--warmup must not be below 0");
-  if (!(options.seconds > 0)) throw new BenchError("USAGE", "--seconds must be above 0");
-  if (!(options.entropy >= 0 && options.entropy <= 1)) {
-    throw new BenchError("USAGE", "--entropy must be from 0 to 1");
+  const { warmupSeconds, seconds, entropy } = options;
+  if (!(warmupSeconds >= 0)) {
+    throw new BenchError("USAGE", `--warmup ${warmupSeconds}: must not be below 0`);
+  }
+  if (!(seconds > 0)) throw new BenchError("USAGE", `--seconds ${seconds}: must be above 0`);
+  if (!(entropy >= 0 && entropy <= 1)) {
+    throw new BenchError("USAGE", `--entropy ${entropy}: must be from 0 to 1`);
   }
   if (options.endpoints.length === 0) throw new BenchError("USAGE", "no endpoint was given");
   return options;

@@ -210,7 +210,7 @@ describe("keys and values", () => {
     const keys = new KeySpace({ count: 1000, keyBytes: 16 });
     expect(keys.key(7).toString()).toBe("key/ke0000000007");
     expect(Buffer.compare(keys.key(99), keys.key(100))).toBe(-1);
-    const sequential = new KeySpace({ count: 3, keyBytes: 10, isSequential: true });
+    const sequential = new KeySpace({ count: 3, keyBytes: 10, distribution: "sequential" });
     const prng = createPrng(1);
     expect([1, 2, 3, 4].map(() => sequential.pick(prng))).toEqual([0, 1, 2, 0]);
     expect(sequential.key(2).toString()).toBe("0000000002");
@@ -219,10 +219,22 @@ describe("keys and values", () => {
   it("fills values with as much random data as asked for", () => {
     const values = new ValuePool({ valueBytes: 100, entropy: 0.25, prng: createPrng(1) });
     const [one, two] = [Buffer.alloc(100), Buffer.alloc(100)];
-    values.write(one, 0);
-    values.write(two, 0);
+    values.write(one, 0, 100);
+    values.write(two, 0, 100);
     expect(one.subarray(0, 25).equals(two.subarray(0, 25))).toBe(false);
     expect(one.subarray(25).equals(two.subarray(25))).toBe(true);
+  });
+
+  it("spreads the sizes of a range evenly over the keys, whatever the seed", () => {
+    const sizesWith = (seed: number): number[] => {
+      const prng = createPrng(seed);
+      const values = new ValuePool({ valueBytes: 12, valueRange: [10, 13], entropy: 1, prng });
+      return Array.from({ length: 1000 }, (_, key) => values.bytesOf(key));
+    };
+    const bySize = Map.groupBy(sizesWith(1), (size) => size);
+    expect([...bySize.keys()].sort()).toEqual([10, 11, 12, 13]);
+    for (const { length } of bySize.values()) expect(length).toBeCloseTo(250, -1);
+    expect(sizesWith(2)).toEqual(sizesWith(1));
   });
 });
 

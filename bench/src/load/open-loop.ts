@@ -56,8 +56,9 @@ export function runOpenLoop(options: OpenLoopOptions): Promise<void> {
       }
       const due = Math.min(pace.due(clock.nowMs()), options.openCallsMax - open);
       for (let i = 0; i < due; i++) {
-        const call = idle.pop() ?? new UnaryCall(choose(), onDone);
-        call.operation = choose();
+        const operation = choose();
+        const call = idle.pop() ?? new UnaryCall(operation, onDone);
+        call.operation = operation;
         call.startedMs = pace.take();
         open++;
         connections[turn++ % connections.length]!.start(call);

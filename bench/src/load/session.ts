@@ -25,11 +25,10 @@ export interface Source {
 
 export function createSource(options: LoadOptions): Source {
   const prng = createPrng(options.seed);
-  const { keyBytes, valueBytes, entropy, isSequential } = options;
   return {
     prng,
-    keys: new KeySpace({ count: options.keyCount, keyBytes, isSequential }),
-    values: new ValuePool({ valueBytes, entropy, prng }),
+    keys: new KeySpace({ ...options, count: options.keyCount }),
+    values: new ValuePool({ ...options, prng }),
   };
 }
 

@@ -1,8 +1,8 @@
 import { BenchError } from "../bench-error.ts";
-import { YCSB_WORKLOADS } from "../ycsb/core-workloads.ts";
 import { LEASE_KEEPALIVE } from "./coordination/lease-keepalive.ts";
 import { LOCK_CONTENTION } from "./coordination/lock-contention.ts";
-import { KV_WORKLOADS, mixOf, WIDE_WORKLOADS } from "./kv/kv-workloads.ts";
+import { parseMix, workloadOf } from "./kv/mix.ts";
+import { KV_WORKLOADS, WIDE_WORKLOADS, YCSB_WORKLOADS } from "./kv/presets.ts";
 import { PUT_WHILE_COMPACTING, PUT_WHILE_DEFRAGMENTING } from "./maintenance/disturbed-put.ts";
 import { RESTART, SNAPSHOT_RESTORE, SNAPSHOT_SAVE, START } from "./maintenance/maintenance.ts";
 import { watchFanout } from "./watch/watch-fanout.ts";
@@ -47,11 +47,12 @@ export function findWorkloads(names: readonly string[]): Workload[] {
   return names
     .flatMap((name) => (name === "ycsb" ? ycsb : [name]))
     .map((name) => {
-      if (/[:+]/.test(name)) return { ...mixOf(name), family: "Mixes" };
+      if (/[:+]/.test(name)) return { ...workloadOf(parseMix(name)), family: "Mixes" };
       const found = WORKLOADS.find((workload) => workload.name === name);
       if (found !== undefined) return found;
       const known = WORKLOADS.map((workload) => workload.name).join(", ");
-      throw new BenchError("USAGE", `no workload is called ${name}; there are: ${known}, ycsb`);
+      const remedy = `there are: ${known}, ycsb, and mixes such as put:40+delete:10+range:50`;
+      throw new BenchError("USAGE", `no workload is called ${name}; ${remedy}`);
     });
 }
 

@@ -6,11 +6,11 @@ import { type Host, startHost, stopHost } from "../compare/servers/host.ts";
 import { kvorumTarget } from "../compare/servers/target.ts";
 import { connectAll } from "../load/connect-all.ts";
 import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.ts";
-import { runCount } from "../load/session.ts";
-import { mixOf } from "../ycsb/core-workloads.ts";
+import { createSource, runCount } from "../load/session.ts";
 import { findWorkloads } from "./catalogue.ts";
 import { runWorkload, shareOf } from "./generators/run-metered.ts";
-import { fill } from "./kv/kv-workloads.ts";
+import { fill } from "./kv/fill.ts";
+import { chooserOf } from "./kv/mix.ts";
 import { RpcClient } from "./rpc-client.ts";
 
 /** Every workload that a short run can make, against a real node: no response may be wrong. */
@@ -97,12 +97,23 @@ describe("against a node", () => {
     onTestFinished(() => connection!.close());
     const revision = async () => (await new RpcClient(connection!).status()).header!.revision;
     const before = await revision();
-    const choose = mixOf(
-      { distribution: "zipfian", percent: { "read-modify-write": 100 } },
-      load(),
-    );
+    const choose = chooserOf({ "read-modify-write": 1 }, createSource(load()));
     const { total, errors } = await runCount(load(), choose, 300);
     expect([total, (await revision()) - before, errors]).toEqual([300, 300, {}]);
+  });
+
+  it.each([
+    ["put:40+delete:10+range:50", { distribution: "zipfian" }],
+    ["delete:30+txn:10+list:1+scan:5+range-serializable:20", { distribution: "sequential" }],
+    ["insert:5+delete:5+read-modify-write:20+range-10:20", { distribution: "latest" }],
+    ["delete:1+range:1", { ratePerSecond: 2000 }],
+  ] as const)("%s deletes, and leaves every key behind", async (name, options) => {
+    const [mix, count] = findWorkloads([name, "range-count"]);
+    const result = await runWorkload(mix!, { load: load(options), server: undefined });
+    expect(result.errors).toEqual({});
+    expect(result.figures.deleteShare).toBeGreaterThan(0);
+    const after = await runWorkload(count!, { load: load({ seconds: 0.05 }), server: undefined });
+    expect(after.errors).toEqual({});
   });
 
   it("lock-contention runs again on the same server", async () => {

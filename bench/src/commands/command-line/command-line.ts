@@ -44,7 +44,9 @@ export function parseCommandLine(args: readonly string[]): CommandLine | undefin
   // With --help, commander would print the general help for a command that is gone.
   if (verb === undefined && !words[0]!.startsWith("-")) {
     const instead = ["large", "kubernetes"].includes(words[0]!) ? REPLACEMENT : "";
-    throw usage(`${words[0]} is no command; there are: ${VERBS.join(", ")}${instead}`);
+    const shown = program.createHelp().visibleCommands(program);
+    const names = shown.map((one) => one.name()).join(", ");
+    throw usage(`${words[0]} is no command; there are: ${names}${instead}`);
   }
   refuseRunningServer(verb, words);
   const given: Record<string, string | string[] | true> = {};

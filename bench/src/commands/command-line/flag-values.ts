@@ -4,6 +4,7 @@ import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/
 import { BenchError } from "../../bench-error.ts";
 import type { SettingPosition } from "../../compare/run-record.ts";
 import { findEtcds, kvorumTarget, type Target } from "../../compare/servers/target.ts";
+import { DISTRIBUTIONS, type Distribution } from "../../load/distributions.ts";
 import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../../load/load-options.ts";
 import type { Flags } from "./flags.ts";
 import { warn } from "./warn.ts";
@@ -12,15 +13,14 @@ import { warn } from "./warn.ts";
  * The servers that the flags name, the reference first: etcd, or else the first engine.
  * @throws BenchError "USAGE"
  */
-export async function targetsOf(flags: Flags, keeps?: "persistent"): Promise<Target[]> {
+export async function targetsOf(flags: Flags): Promise<Target[]> {
   const engines = flags["no-kvorum"] ? [] : (flags.engines?.split(",") ?? ENGINE_NAMES);
   const etcds = flags["no-etcd"] ? [] : await findEtcds(flags.etcd);
   const isNamed = flags.engines !== undefined;
   const loaded = await (isNamed ? namedTargets(engines) : Promise.all(engines.map(optionalTarget)));
   const all = loaded.filter((target) => target !== undefined);
   // An engine that was named is measured, whatever it keeps.
-  const isWanted = (target: Target): boolean =>
-    keeps === undefined || isNamed || target.isPersistent;
+  const isWanted = (target: Target): boolean => isNamed || target.isPersistent;
   const targets = [...etcds, ...numbered(all.filter(isWanted))];
   if (targets.length > 0) return targets.map((target, i) => ({ ...target, isReference: i === 0 }));
   throw new BenchError("USAGE", "there is no server to measure: --etcd PATH names one");
@@ -100,7 +100,7 @@ export type OpenEnded = Omit<LoadOptions, "endpoints">;
 
 /** @throws BenchError "USAGE" */
 export function loadOptions(flags: Flags): OpenEnded {
-  const load = { ...DEFAULT_LOAD, isSequential: flags.sequential ?? false };
+  const load = { ...DEFAULT_LOAD, ...valueSizesOf(flags), ...distributionOf(flags) };
   for (const [flag, option] of LOAD_FLAGS) load[option] = numberOf(flags, flag) ?? load[option];
   const ratePerSecond = numberOf(flags, "rate");
   checkLoadOptions({ ...load, ratePerSecond, endpoints: ["to be started"] });
@@ -114,11 +114,31 @@ export const LOAD_FLAGS = [
   ["seconds", "seconds"],
   ["keys", "keyCount"],
   ["key-size", "keyBytes"],
-  ["value-size", "valueBytes"],
   ["entropy", "entropy"],
   ["seed", "seed"],
   ["processes", "processes"],
 ] as const;
+
+/** "256", or a range such as "100-10000". */
+function valueSizesOf(flags: Flags): Partial<Pick<OpenEnded, "valueBytes" | "valueRange">> {
+  const text = flags["value-size"];
+  if (text === undefined) return {};
+  if (text.includes(",") || !Number.isNaN(Number(text))) {
+    return { valueBytes: parseNumber("value-size", text) };
+  }
+  const [, min = Number.NaN, max = Number.NaN] = /^(\d+)-(\d+)$/.exec(text)?.map(Number) ?? [];
+  if (min <= max) return { valueBytes: Math.round((min + max) / 2), valueRange: [min, max] };
+  const remedy = "give bytes, such as 256, or a range that begins with its smaller end, 100-10000";
+  throw new BenchError("USAGE", `--value-size ${JSON.stringify(text)}: ${remedy}`);
+}
+
+function distributionOf({ distribution: text }: Flags): { distribution?: Distribution } {
+  if (text === undefined) return {};
+  const distribution = DISTRIBUTIONS.find((name) => name === text);
+  if (distribution !== undefined) return { distribution };
+  const remedy = `must be one of ${DISTRIBUTIONS.join(", ")}`;
+  throw new BenchError("USAGE", `--distribution ${JSON.stringify(text)}: ${remedy}`);
+}
 
 /** @throws BenchError "USAGE" */
 export function numberOf(flags: Flags, name: keyof Flags): number | undefined {

@@ -1,6 +1,7 @@
-import { ENGINE_NAMES } from "@kvorum/backends";
 import { PREFERENCES } from "../../advise/measures.ts";
+import { DISTRIBUTIONS } from "../../load/distributions.ts";
 import { DEFAULT_LOAD } from "../../load/load-options.ts";
+import { MIXABLE } from "../../workloads/kv/mix.ts";
 
 /**
  * Every flag of the bench, with its commands, its help and its defaults. `program.ts` gives this
@@ -79,8 +80,8 @@ const SELECTION = {
     value: "LIST",
     verbs: ["compare"],
     help:
-      "names from the list below, ycsb for A to F, or mixes such as put:30+range:70 (default: " +
-      "all but YCSB; put,range in a sweep)",
+      "names from the list below, ycsb for A to F, or mixes such as put:40+delete:10+range:50, of " +
+      `${MIXABLE.join(", ")} (default: all but YCSB; put,range in a sweep)`,
   },
   rounds: {
     value: "N",
@@ -94,14 +95,16 @@ const SELECTION = {
       replay: 4,
       "replay --quick": 3,
       engines: 5,
+      "engines --quick": 1,
     },
   },
   quick: {
-    verbs: ["compare", "advise", "replay"],
+    verbs: REPORTING,
     help: {
       all: "few workloads and short runs: a few minutes",
       advise: "short runs on fewer keys, and 3 rounds on a snapshot: indicative, in a few minutes",
       replay: "fewer rounds and shorter runs",
+      engines: "one round on fewer keys",
     },
   },
 } as const satisfies Record<string, Flag>;
@@ -118,7 +121,7 @@ const SERVERS = {
       compare:
         "engine names or module paths, each with any server flags: 'lmdb,lmdb --cache-bytes=1'. " +
         "A list of values sweeps the last setting: 'leveldb?block=4KiB,64KiB' " +
-        `(default ${ENGINE_NAMES})`,
+        "(default: those that store on disk)",
     },
     ignored: [ENDPOINT, withFlag("no-kvorum")],
   },
@@ -212,26 +215,26 @@ const STORED = {
     help: {
       all: "number of keys",
       compare: "number of keys; without it, a sweep's largest store has at most 256 MB",
-      engines: "records in the store; without it, at most 32 MB of values",
+      engines: "records in the store; without it, at most 32 MB of keys and values",
     },
     defaults: {
       all: DEFAULT_LOAD.keyCount,
       "compare --quick": 10_000,
       "advise --quick": 25_000,
       engines: 50_000,
+      "engines --quick": 10_000,
     },
   },
   "key-size": {
     ...GENERATED,
     value: "BYTES",
-    verbs: LOADING,
-    help: "size of a key",
+    help: { all: "size of a key", engines: "size of a key, which a member stores with its value" },
     defaults: { all: DEFAULT_LOAD.keyBytes },
   },
   "value-size": {
     ...GENERATED,
     value: "BYTES",
-    help: "size of a value",
+    help: "size of a value, or a range of sizes that are equally frequent: 100-10000",
     defaults: { all: DEFAULT_LOAD.valueBytes },
   },
   entropy: {
@@ -239,6 +242,11 @@ const STORED = {
     value: "X",
     help: "incompressible fraction of a value, 0 to 1",
     defaults: { all: DEFAULT_LOAD.entropy },
+  },
+  distribution: {
+    ...GENERATED,
+    value: "NAME",
+    help: `how keys are chosen: ${DISTRIBUTIONS.join(", ")} (default: uniform, unless a workload names its own)`,
   },
   size: {
     value: "BYTES",
@@ -250,9 +258,10 @@ const STORED = {
 const LOAD = {
   seconds: {
     value: "S",
-    verbs: [...LOADING, "replay"],
+    verbs: REPORTING,
     help: {
       all: "measured time of a run",
+      engines: "time of the random reads and of the scans, and the least time of the steady state",
       replay: "length of a run; at full speed all servers make the writes that etcd would, roughly",
     },
     defaults: {
@@ -261,6 +270,7 @@ const LOAD = {
       compare: 2,
       advise: 2,
       replay: 2,
+      engines: 0.1,
       "advise --quick": 0.6,
       "replay --quick": 1,
     },
@@ -304,7 +314,6 @@ const LOAD = {
         "your writes per second, for the run at a fixed rate (default 200, less for large values)",
     },
   },
-  sequential: { verbs: ["compare"], help: "use keys in order, not at random", ignored: [SNAPSHOT] },
   processes: {
     value: "N",
     verbs: ["compare"],
@@ -314,7 +323,7 @@ const LOAD = {
   },
   seed: {
     value: "N",
-    verbs: LOADING,
+    verbs: [...LOADING, "engines"],
     help: "random seed",
     defaults: { all: DEFAULT_LOAD.seed },
   },

@@ -71,11 +71,10 @@ docs/bench.md explains the method and the columns.`,
 function addCommand(program: Command, verb: Verb): void {
   const { summary, details = "", workloads, isForMaintainers } = TEXTS[verb];
   const command = program
-    .command(verb)
+    .command(verb, { hidden: isForMaintainers === true })
     .usage("[flags]")
     .summary(summary)
-    .description(`This command ${summary}. ${details}`.trimEnd())
-    .helpGroup(isForMaintainers ? "For Kvorum's maintainers:" : "Commands:");
+    .description(`This command ${summary}. ${details}`.trimEnd());
   for (const [heading, flags] of Object.entries(SECTIONS)) {
     for (const [name, flag] of Object.entries(flags)) {
       if (flag.verbs.includes(verb)) {

@@ -20,7 +20,7 @@ const STORE_BYTES_MAX = 256e6;
 
 /** A point for each entry of the one flag that has a list, else one point. @throws BenchError "USAGE" */
 export function sweepOf({ flags, given }: CommandLine): SweepPoint[] {
-  const names = [...LOAD_FLAGS.map(([name]) => name), "rate" as const];
+  const names = [...LOAD_FLAGS.map(([name]) => name), "value-size" as const, "rate" as const];
   const [axis, other] = names.filter((name) => flags[name]?.includes(","));
   if (axis === undefined) return [{ load: loadOptions(flags) }];
   if (other !== undefined) {

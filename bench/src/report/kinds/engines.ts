@@ -87,7 +87,7 @@ function steadyState(report: Comparison): Part[] {
   const summaries = summariesOf(report, "steady");
   if (summaries.length === 0) return [];
   const note =
-    "Every engine makes the same overwrites and compactions, so a faster one ends earlier. Each " +
+    "Every engine makes the same overwrites and compactions, and more if --seconds leaves time. Each " +
     "level is a compaction with the overwrites before it. At the end the rate is zero until the " +
     "engine's background work has ended and the store is closed; the table counts that time.";
   const rate = rateOverTime("overwrites");
@@ -102,8 +102,9 @@ function steadyState(report: Comparison): Part[] {
 
 /** What was measured, in one sentence. */
 function heading({ options }: Comparison): string {
-  const { keys, valueBytes, incompressibleShare, rounds } = options;
+  const { keys, valueBytes, incompressibleShare, distribution, rounds } = options;
   const records = `${formatWhole(keys)} records of ${valueBytes} bytes`;
   const repeated = rounds === 1 ? "one round" : `${rounds} rounds`;
-  return `The engines alone: ${records}, entropy ${incompressibleShare}; ${repeated}.`;
+  const chosen = distribution === undefined ? "" : `, ${distribution}`;
+  return `The engines alone: ${records}, entropy ${incompressibleShare}${chosen}; ${repeated}.`;
 }

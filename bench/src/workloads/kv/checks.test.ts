@@ -80,7 +80,7 @@ describe("a transaction", () => {
 });
 
 describe("a range", () => {
-  const three = { keys, prng, span: 3, isSerializable: false, valueBytes: 4 };
+  const three = { keys, prng, span: 3, values: new ValuePool({ valueBytes: 4, entropy: 1, prng }) };
   const record = (number: number, value = "good"): { key: Buffer; value: Buffer } => ({
     key: keys.key(number),
     value: Buffer.from(value),

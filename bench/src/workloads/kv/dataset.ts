@@ -24,15 +24,14 @@ export interface Dataset {
 /** The numbered keys and random values that the load's options describe. */
 export function generatedDataset(load: LoadOptions): Dataset {
   const source = createSource(load);
-  const { keyCount, valueBytes } = load;
-  const read = { ...source, valueBytes, isSerializable: false };
+  const { keyCount, keyBytes } = load;
   const put = putOperation(source);
-  const get = rangeOperation({ ...read, span: 1 });
-  const page = rangeOperation({ ...read, span: Math.min(PAGE_KEYS, keyCount) });
-  const count = rangeOperation({ ...read, span: keyCount, isCountOnly: true });
+  const get = rangeOperation({ ...source, span: 1 });
+  const page = rangeOperation({ ...source, span: Math.min(PAGE_KEYS, keyCount) });
+  const count = rangeOperation({ ...source, span: keyCount, isCountOnly: true });
   const inOrder = () => {
-    const keys = new KeySpace({ count: keyCount, keyBytes: load.keyBytes, isSequential: true });
-    const next = rangeOperation({ keys, prng: source.prng, span: 1, isSerializable: true });
+    const keys = new KeySpace({ count: keyCount, keyBytes, distribution: "sequential" });
+    const next = rangeOperation({ ...source, keys, span: 1, isSerializable: true });
     return () => next;
   };
   return { inOrder, put: () => put, get: () => get, page: () => page, count: () => count };

@@ -9,16 +9,19 @@ export interface PutOptions {
   readonly keys: KeySpace;
   readonly values: ValuePool;
   readonly prng: Prng;
+  /** Gives the number of each call's key. Default: the key space picks it. */
+  readonly keyOf?: (state: CallState) => number;
 }
 
-/** Puts of one value size into a key space. */
-export function putOperation({ keys, values, prng }: PutOptions): Operation {
+/** Puts into a key space. */
+export function putOperation(options: PutOptions): Operation {
+  const { keys, values, prng, keyOf = () => keys.pick(prng) } = options;
   return {
     path: "/etcdserverpb.KV/Put",
     makesRevision: true,
-    requestBytesMax: fieldBytes(keys.keyBytes) + fieldBytes(values.valueBytes),
+    requestBytesMax: fieldBytes(keys.keyBytes) + fieldBytes(values.bytesMax),
     write(into, at, state) {
-      state.key = keys.pick(prng);
+      state.key = keyOf(state);
       return writePut(into, at, state.key, { keys, values });
     },
     check: checkPut,
@@ -34,8 +37,8 @@ export function writePut(
 ): number {
   let at = putFieldHead(into, from, 1, keys.keyBytes);
   at = keys.write(into, at, key);
-  at = putFieldHead(into, at, 2, values.valueBytes);
-  return values.write(into, at);
+  const valueBytes = values.bytesOf(key);
+  return values.write(into, putFieldHead(into, at, 2, valueBytes), valueBytes);
 }
 
 /** A PutResponse without `prev_kv` is its header and nothing else. */

@@ -1,42 +1,37 @@
-import type { Prng } from "@kvorum/base";
-import type { KeySpace } from "../../load/key-space.ts";
 import type { CallState, Operation } from "../../load/operation.ts";
 import { headerRevision, ProtoScan } from "../../load/proto-scan.ts";
+import type { Source } from "../../load/session.ts";
 import { fieldBytes, putFieldHead } from "../../load/wire-write.ts";
+import type { Deletes } from "./deletes.ts";
 
-export interface RangeOptions {
-  readonly keys: KeySpace;
-  readonly prng: Prng;
+export interface RangeOptions extends Source {
   /** Keys of one request; 1 asks for a key, more for a range. */
   readonly span: number;
-  /** Picks the number of a request's first key. Default: any, at random. */
-  readonly first?: () => number;
-  readonly isSerializable: boolean;
+  readonly isSerializable?: boolean;
   readonly isKeysOnly?: boolean;
   readonly isCountOnly?: boolean;
-  /** Bytes of every value, which a response is held against; undefined where they differ. */
-  readonly valueBytes?: number | undefined;
+  /** Knows which keys are missing. It can't be combined with a count or a stream. */
+  readonly deletes?: Deletes | undefined;
 }
 
-/** Ranges over a key space that is filled: each response must hold exactly the keys asked for. */
+/** Ranges over a key space that is filled: each response must hold exactly the keys that exist. */
 export function rangeOperation(options: RangeOptions): Operation {
-  const { keys, prng, span } = options;
+  const { keys, prng, span, deletes, isSerializable } = options;
   const flags = Buffer.from([
-    ...(options.isSerializable ? [0x38, 1] : []),
+    ...(isSerializable ? [0x38, 1] : []),
     ...(options.isKeysOnly ? [0x40, 1] : []),
     ...(options.isCountOnly ? [0x48, 1] : []),
   ]);
   const check = rangeCheck(options);
-  // A range begins where all of it lies within the key space.
-  const anywhere = () => (span === 1 ? keys.pick(prng) : prng.below(keys.count - span + 1));
-  const first = options.first ?? anywhere;
   return {
     path: "/etcdserverpb.KV/Range",
     makesRevision: false,
     requestBytesMax: 2 * fieldBytes(keys.keyBytes) + flags.length,
     write(into, from, state) {
-      const key = first();
+      const key = keys.pick(prng, span);
       state.key = key;
+      // Until the response arrives, this is the oldest revision that it may have.
+      if (deletes !== undefined && !isSerializable) state.revision = deletes.revision;
       let at = putFieldHead(into, from, 1, keys.keyBytes);
       at = keys.write(into, at, key);
       if (span > 1) {
@@ -67,7 +62,7 @@ export function rangeStreamOperation(options: RangeOptions): Operation {
         response.reset(bytes, chunk.start, chunk.end);
         while (response.next()) {
           if (response.field !== 2) continue;
-          const fault = checkRecord(bytes, state.key + state.records++);
+          const fault = checkRecord(bytes, state);
           if (fault !== undefined) return fault;
         }
         // Only the last chunk has a header.
@@ -83,50 +78,71 @@ export function rangeStreamOperation(options: RangeOptions): Operation {
   };
 }
 
-/** Checks the current KeyValue of `response`, `key = 1` and `value = 5`, against a key's number. */
+/**
+ * Checks the current KeyValue of `response`, `key = 1` and `value = 5`, against the next key that
+ * exists. `state.records` counts the keys of the range that are accounted for.
+ */
 function recordCheck(options: RangeOptions, response: ProtoScan) {
-  const { keys } = options;
+  const { keys, values, span, deletes, isKeysOnly } = options;
   const expected = Buffer.alloc(keys.keyBytes);
   const record = new ProtoScan();
-  const valueBytes = options.isKeysOnly ? 0 : options.valueBytes;
-  return (bytes: Buffer, key: number): string | undefined => {
-    keys.write(expected, 0, key);
-    let isKey = false;
-    let seenValueBytes = 0;
+  return (bytes: Buffer, state: CallState): string | undefined => {
+    let keyStart = 0;
+    let keyEnd = 0;
+    let valueBytes = 0;
     record.reset(bytes, response.start, response.end);
     while (record.next()) {
-      if (record.field === 1) isKey = isEqual(bytes, record.start, record.end, expected);
-      if (record.field === 5) seenValueBytes = record.end - record.start;
+      if (record.field === 5) valueBytes = record.end - record.start;
+      if (record.field !== 1) continue;
+      keyStart = record.start;
+      keyEnd = record.end;
     }
-    if (!isKey) return "a range's response holds another key";
-    if (valueBytes !== undefined && seenValueBytes !== valueBytes) {
-      return `a range's response holds a value of ${seenValueBytes} bytes`;
+    while (state.records < span) {
+      const key = state.key + state.records++;
+      const exists = deletes === undefined || deletes.exists(key, state.revision);
+      keys.write(expected, 0, key);
+      if (isEqual(bytes, keyStart, keyEnd, expected)) {
+        if (exists === false) return "a range's response holds a deleted key";
+        if (valueBytes === (isKeysOnly ? 0 : values.bytesOf(key))) return undefined;
+        return `a range's response holds a value of ${valueBytes} bytes`;
+      }
+      if (exists) break;
     }
-    return undefined;
+    return "a range's response holds another key";
   };
 }
 
 /** `kvs = 2`, `more = 3`, `count = 4` of a RangeResponse. */
 function rangeCheck(options: RangeOptions): Operation["check"] {
-  const { span } = options;
+  const { span, deletes } = options;
   const response = new ProtoScan();
   const checkRecord = recordCheck(options, response);
   return (bytes: Buffer, start: number, end: number, state: CallState) => {
+    const revisionMin = state.revision;
     state.revision = headerRevision(bytes, start, end);
     if (state.revision < 1) return "a range's response has no header with a revision";
+    if (state.revision < revisionMin) return "a range's response is older than an earlier write";
     let count = 0;
     let records = 0;
     response.reset(bytes, start, end);
     while (response.next()) {
       if (response.field === 4) count = response.varint;
       if (response.field !== 2) continue;
-      const fault = checkRecord(bytes, state.key + records);
+      const fault = checkRecord(bytes, state);
       if (fault !== undefined) return fault;
       records++;
     }
-    if (count !== span) return `a range's response counts ${count} keys`;
-    const wanted = options.isCountOnly ? 0 : span;
-    return records === wanted ? undefined : `a range's response holds ${records} keys`;
+    if (count !== (deletes ? records : span)) return `a range's response counts ${count} keys`;
+    if (deletes === undefined) {
+      const wanted = options.isCountOnly ? 0 : span;
+      return records === wanted ? undefined : `a range's response holds ${records} keys`;
+    }
+    for (let key = state.key + state.records; key < state.key + span; key++) {
+      if (deletes.exists(key, state.revision)) return "a range's response lacks a key that exists";
+    }
+    deletes.reads.keys += span;
+    deletes.reads.misses += span - records;
+    return undefined;
   };
 }
 

@@ -11,26 +11,28 @@ import { type PutOptions, writePut } from "./put-operation.ts";
  *     compare = 1 { result = GREATER, target = VERSION, key = 3, version = -1 }
  *     success = 2 { request_put = 2 { key = 1, value = 2 } }
  */
-export function txnPutOperation({ keys, values, prng }: PutOptions): Operation {
+export function txnPutOperation(options: PutOptions): Operation {
+  const { keys, values, prng, keyOf = () => keys.pick(prng) } = options;
   // result = 1 (GREATER); target = 0 is left out; version = 4 with the ten bytes of -1.
   const result = Buffer.from([0x08, 1]);
   const version = Buffer.from([0x20, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01]);
   const compareBytes = result.length + fieldBytes(keys.keyBytes) + version.length;
-  const putBytes = fieldBytes(keys.keyBytes) + fieldBytes(values.valueBytes);
-  const opBytes = fieldBytes(putBytes);
+  const putBytesWith = (valueBytes: number) => fieldBytes(keys.keyBytes) + fieldBytes(valueBytes);
   return {
     path: "/etcdserverpb.KV/Txn",
     makesRevision: true,
-    requestBytesMax: fieldBytes(compareBytes) + fieldBytes(opBytes),
+    requestBytesMax:
+      fieldBytes(compareBytes) + fieldBytes(fieldBytes(putBytesWith(values.bytesMax))),
     write(into, from, state) {
-      const key = keys.pick(prng);
+      const key = keyOf(state);
+      const putBytes = putBytesWith(values.bytesOf(key));
       state.key = key;
       let at = putFieldHead(into, from, 1, compareBytes);
       at = putBytesOf(into, at, result);
       at = putFieldHead(into, at, 3, keys.keyBytes);
       at = keys.write(into, at, key);
       at = putBytesOf(into, at, version);
-      at = putFieldHead(into, at, 2, opBytes);
+      at = putFieldHead(into, at, 2, fieldBytes(putBytes));
       at = putFieldHead(into, at, 2, putBytes);
       return writePut(into, at, key, { keys, values });
     },

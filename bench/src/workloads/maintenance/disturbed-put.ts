@@ -1,4 +1,3 @@
-import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import type { LoadOptions } from "../../load/load-options.ts";
 import type { Band, LoadResult } from "../../load/load-result.ts";
@@ -42,8 +41,7 @@ export const PUT_WHILE_DEFRAGMENTING = disturbed(
 );
 
 async function runDisturbed(load: LoadOptions, disturb: Disturbance): Promise<LoadResult> {
-  const prng = createPrng(load.seed);
-  const operation = putOperation({ ...createSource(load), prng });
+  const operation = putOperation(createSource(load));
   const normal = await runLoad(load, () => operation);
   let startMs = nodeClock.nowMs();
   const onMeasuring = (): void => {

@@ -32,8 +32,13 @@ async function runLatency(load: LoadOptions): Promise<LoadResult> {
   const tally = new Tally(SLICE_MS);
   const puts = new Tally(SLICE_MS);
   try {
-    const source = createSource({ ...load, valueBytes: Math.max(load.valueBytes, NUMBER_DIGITS) });
-    const keys = new KeySpace({ count: 1000, keyBytes: load.keyBytes, prefix: "latency/" });
+    const [bytesMin, bytesMax] = load.valueRange ?? [load.valueBytes, load.valueBytes];
+    const valueRange = [
+      Math.max(bytesMin, NUMBER_DIGITS),
+      Math.max(bytesMax, NUMBER_DIGITS),
+    ] as const;
+    const source = createSource({ ...load, valueRange });
+    const keys = new KeySpace({ ...load, count: 1000, prefix: "latency/" });
     const sentMs: number[] = [];
     await openWatchers(connections, keys, tally, (number, arrivedMs) => {
       const startedMs = sentMs[number];

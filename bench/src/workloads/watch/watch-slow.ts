@@ -56,7 +56,7 @@ async function measure(
   slow: readonly ClientConnection[],
 ): Promise<LoadResult> {
   const tally = new Tally(SLICE_MS);
-  const keys = new KeySpace({ count: 1000, keyBytes: load.keyBytes, prefix: "slow/" });
+  const keys = new KeySpace({ ...load, count: 1000, prefix: "slow/" });
   let events = 0;
   const watch = (connection: ClientConnection, watchers: number): Promise<void> =>
     openWatch(connection, {
