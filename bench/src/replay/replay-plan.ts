@@ -84,6 +84,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   const steady: Workload = {
     name: "replay-steady",
     title: `the history at ${formatNumber(steadyRate)} writes a second`,
+    takesRate: true,
     run: (context) => playerOf(context).play(context, Math.ceil(steadyRate * steadySeconds)),
   };
   const check: Workload = {
