@@ -42,7 +42,7 @@ export async function measureAndReport(
   };
   const workloads = plan.settings.flatMap(({ rows }) => rows);
   const withBaseline = baselineFor(flags, { ...plan, workloads, options: describeOptions(asked) });
-  const { onStep, stop } = createProgress();
+  const { onStep, stop } = createProgress(timedSeconds(asked));
   const { isInterrupted, release } = catchInterruption();
   const measured = await run({ ...asked, isInterrupted, onStep }).finally(() => {
     release();
@@ -51,4 +51,14 @@ export async function measureAndReport(
   const report = withBaseline(measured);
   publish(report, flags);
   return faultsOf(report).length > 0 || failsGate(report) ? 1 : 0;
+}
+
+/** The seconds of the loads whose length is set, which the whole run takes at least. */
+function timedSeconds({ settings, load, targets, rounds }: Plan & { rounds: number }): number {
+  const loads = settings
+    .flatMap(({ rows }) => rows)
+    .filter(({ workload }) => workload.takesStreams || workload.canSplit)
+    .map((row) => ({ ...load, ...row.load }));
+  const once = loads.reduce((sum, { warmupSeconds, seconds }) => sum + warmupSeconds + seconds, 0);
+  return once * targets.length * rounds;
 }
