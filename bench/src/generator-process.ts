@@ -1,4 +1,5 @@
 import { BenchError } from "./bench-error.ts";
+import { threadTime, timeBetween } from "./compare/usage/process-usage.ts";
 import { findWorkloads } from "./workloads/catalogue.ts";
 import type { Share, TeamMessage } from "./workloads/generators/generator-team.ts";
 import type { Team } from "./workloads/workload.ts";
@@ -12,14 +13,15 @@ process.once("message", async (share: Share) => {
     const team: Team = { index, size, meet };
     // All begin at a time, however long each took to start.
     await meet();
-    const before = process.cpuUsage();
+    const [before, threadBefore] = [process.cpuUsage(), threadTime()];
     const onConnected = (): void =>
       void process.send?.({ kind: "connected" } satisfies TeamMessage);
     const yieldTurn = share.isSliced ? async () => Number(await ask("yield")) : undefined;
     const result = await workload!.run({ load, server: undefined, team, onConnected, yieldTurn });
     const { user, system } = process.cpuUsage(before);
     const processesCpuSeconds = (user + system) / 1e6;
-    response = { kind: "result", result: { ...result, processesCpuSeconds } };
+    const busiestProcess = timeBetween(threadBefore, threadTime());
+    response = { kind: "result", result: { ...result, processesCpuSeconds, busiestProcess } };
   } catch (error) {
     if (!(error instanceof BenchError)) throw error;
     response = { kind: "failure", code: error.code, message: error.message };

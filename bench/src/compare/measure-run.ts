@@ -9,6 +9,7 @@ import type { RunRecord } from "./run-record.ts";
 import { findLeader, type Host, type Leadership, statusOf } from "./servers/host.ts";
 import { controlOf } from "./servers/server-control.ts";
 import type { ServerProcess } from "./servers/server-process.ts";
+import { TimeWatch, type WatchedMember } from "./time/time-watch.ts";
 import {
   anonymousBytes,
   directoryBytes,
@@ -16,8 +17,8 @@ import {
   sumUsage,
   usedBetween,
 } from "./usage/process-usage.ts";
-import { TurnMeter } from "./usage/turn-meter.ts";
-import { UsageWatch } from "./usage/usage-watch.ts";
+import { Sampler } from "./usage/sampler.ts";
+import { USAGE_INTERVAL_MS, usagePoints } from "./usage/usage-points.ts";
 
 /** Which member of a cluster the load goes to; "all" is a client that goes round them. */
 export type Side = "leader" | "follower" | "all";
@@ -47,24 +48,29 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const load = { ...options.load, tls, endpoints: servers.map(({ endpoint }) => endpoint) };
   const server = controlOf(host);
   await workload.prepare?.({ load, server, data });
-  const meter = new TurnMeter();
-  const atStart = host.members.map(({ pid }) => processUsage(pid));
+  const diskBefore = await diskUsageOf(host);
+  const awaited = leadership ? [...servers, leadership.leader] : servers;
+  const time = await TimeWatch.start({ members: watched(host, workload, awaited), workload, load });
+  const { meter } = time;
+  const usages = () => host.members.map(({ pid }) => processUsage(pid));
+  const atStart = usages();
   let before = atStart;
   const onConnected = (): void => {
-    before = host.members.map(({ pid }) => processUsage(pid));
+    before = usages();
+    time.loadBegins();
   };
   const pids = host.members.map(({ pid }) => pid);
-  const { memory } = host.options;
-  memory?.takePeak();
-  const watch = new UsageWatch(
-    () => sumUsage(host.members.map(({ pid }) => processUsage(pid))),
-    () => meter.read().elapsedMs,
-  );
+  host.options.memory?.takePeak();
+  const sampling = { intervalMs: USAGE_INTERVAL_MS, meter, first: sumUsage(atStart) };
+  const sampler = new Sampler(() => sumUsage(usages()), sampling);
   const pause = yieldTurn && (() => meter.pause(yieldTurn));
   const context = { load, server, data, onConnected, yieldTurn: pause };
-  const result = await runMetered(workload, context).finally(() => watch.stop());
+  const result = await runMetered(workload, context, () => time.loadEnds()).finally(() => {
+    sampler.stop();
+    time.stop();
+  });
   const { generatorSeconds } = meter.read();
-  const after = host.members.map(({ pid }) => processUsage(pid));
+  const after = usages();
   const leads = leadership === undefined ? -1 : host.members.indexOf(leadership.leader);
   const userBytes = result.putBytes ?? result.writes * (load.keyBytes + load.valueBytes);
   // A restarted server is another process, whose figures begin at zero.
@@ -79,21 +85,20 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
     isSame && !workload.needsControl
       ? meter.otherCores(cpuSeconds + generatorCpuSeconds)
       : undefined;
-  const anonymous = host.members.map(({ pid }) => anonymousBytes(pid) ?? Number.NaN);
+  const anonymous = anonymousMemoryOf(host);
+  const usage = usagePoints(sampler.stop(total));
   return {
+    ...(await time.explain(result)),
     workload: options.name,
     target: host.target.name,
     round: options.round,
     result:
       leadership === undefined || !isSame ? result : await withElections(host, leadership, result),
     cpuSeconds: result.startedCpuSeconds ?? cost?.cpuSeconds,
-    usage: watch.stop(total),
+    usage,
     rssBytes: total.rssBytes,
     rssPeakBytes: total.rssPeakBytes,
-    ...(memory && {
-      anonymousBytes: Math.max(...anonymous),
-      anonymousPeakBytes: memory.takePeak(),
-    }),
+    ...anonymous,
     ...(leader && { leaderCpuSeconds: leader.cpuSeconds, leaderRssBytes: after[leads]!.rssBytes }),
     generatorCpuSeconds,
     otherCores,
@@ -101,15 +106,28 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       cost?.writtenBytes === undefined || userBytes === 0
         ? undefined
         : cost.writtenBytes / userBytes,
-    ...(await diskUsageOf(host)),
+    ...(await diskUsageOf(host, diskBefore)),
   };
+}
+
+function anonymousMemoryOf({ members, options: { memory } }: Host) {
+  const each = members.map(({ pid }) => anonymousBytes(pid) ?? Number.NaN);
+  return memory && { anonymousBytes: Math.max(...each), anonymousPeakBytes: memory.takePeak() };
+}
+
+function watched({ target }: Host, workload: Workload, servers: ServerProcess[]): WatchedMember[] {
+  // Such a workload restarts the members, or measures another process.
+  if (workload.needsControl) return [];
+  // etcd has no event loop, so its main thread tells nothing.
+  const hasLoop = target.backend !== undefined;
+  return [...new Set(servers)].map(({ endpoint, pid }) => ({ endpoint, ...(hasLoop && { pid }) }));
 }
 
 /**
  * An engine may keep its data outside its directory, on a database server for one. So a store
  * counts as at least the size that the engine's `stat()` reports.
  */
-async function diskUsageOf({ target, members, options }: Host) {
+async function diskUsageOf({ target, members, options }: Host, before = { storeBytes: 0 }) {
   const hasStat = target.backend !== undefined && target.isPersistent;
   let [diskBytes, storeBytes] = [0, 0];
   for (const member of members) {
@@ -119,7 +137,8 @@ async function diskUsageOf({ target, members, options }: Host) {
     diskBytes += directoryBytes(member.dataDir) + elsewhereBytes;
     storeBytes += filesBytes + elsewhereBytes;
   }
-  return { diskBytes, storeBytes };
+  const storeGrowthBytes = (storeBytes - before.storeBytes) / members.length;
+  return { diskBytes, storeBytes, storeGrowthBytes };
 }
 
 /** The WAL's directory in both servers; it does not count as part of the store. */

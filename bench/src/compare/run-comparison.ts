@@ -86,6 +86,9 @@ interface Lineup {
   readonly snapshot: Snapshot | undefined;
 }
 
+/** A run this long is not sliced: automatic compactions go by the clock, which a pause doesn't stop. */
+const WHOLE_SECONDS_MIN = 60;
+
 async function runScript(session: Session, script: Script, lineup: Lineup): Promise<void> {
   const { group, round, snapshot } = lineup;
   const { dropsFailed, watchesMemory, profileDir } = session.options;
@@ -106,7 +109,9 @@ async function runScript(session: Session, script: Script, lineup: Lineup): Prom
     for (const row of script.rows) {
       const isFill = row === fillRow(script);
       // A module may commit on a database server, which would go on working during the pauses.
-      const isWhole = row.workload.isWrite && group.some(({ isModule }) => isModule);
+      const commitsElsewhere = row.workload.isWrite && group.some(({ isModule }) => isModule);
+      const { seconds } = { ...session.options.load, ...row.load };
+      const isWhole = commitsElsewhere || seconds >= WHOLE_SECONDS_MIN;
       const run = (host: Host, yieldTurn?: YieldTurn): Promise<boolean> =>
         isFill
           ? runFill(session, host, row, round)

@@ -42,11 +42,15 @@ it("compares running servers, which tell themselves what they use", async () => 
     ]);
     expect(targets[0]!.version).toMatch(/^3\.\d+\.\d+$/);
     const total = await endpointUsage(address, undefined);
-    for (const { cpuSeconds, rssBytes, result } of runs) {
+    for (const { cpuSeconds, rssBytes, result, timeSpent, putBytes } of runs) {
       expect(result.errors).toEqual({});
       expect(cpuSeconds).toBeGreaterThan(0);
       expect(cpuSeconds).toBeLessThan(total.cpuSeconds!);
       expect(rssBytes).toBeGreaterThan(1e6);
+      expect(timeSpent).toMatchObject({ eventLoop: undefined, getShare: expect.any(Number) });
+      expect(timeSpent!.throttledShare).toBeGreaterThanOrEqual(0);
+      expect(timeSpent!.commits!.count).toBeGreaterThan(0);
+      expect(putBytes).toBe(result.writes * (DEFAULT_LOAD.keyBytes + DEFAULT_LOAD.valueBytes));
     }
     expect(runs).toHaveLength(2);
   } finally {

@@ -5,8 +5,10 @@ import { inSession, keepRun, orderOf } from "./run-comparison.ts";
 import type { Comparison, RunRecord } from "./run-record.ts";
 import { accessTo, type Endpoint, endpointUsage } from "./servers/endpoint.ts";
 import type { Row } from "./settings.ts";
+import { TimeWatch } from "./time/time-watch.ts";
 import { sumUsage } from "./usage/process-usage.ts";
-import { UsageWatch } from "./usage/usage-watch.ts";
+import { Sampler } from "./usage/sampler.ts";
+import { USAGE_INTERVAL_MS, usagePoints } from "./usage/usage-points.ts";
 
 /**
  * Compares servers that somebody else runs, as `runComparison` does those that it starts: each row on
@@ -47,24 +49,31 @@ async function measure(session: Session, { endpoint, row, round }: Run): Promise
   const usage = async () =>
     sumUsage(await Promise.all(addresses.map((address) => endpointUsage(address, tls))));
   const load = { ...(await loadOf(session, endpoint)), ...row.load };
-  const context = { load, server: undefined };
-  await row.workload.prepare?.(context);
+  const { workload } = row;
+  await workload.prepare?.({ load, server: undefined });
   const before = await usage();
-  const own = process.cpuUsage();
-  const watch = new UsageWatch(usage);
-  const result = await runMetered(row.workload, context).finally(() => watch.stop());
-  const { user, system } = process.cpuUsage(own);
+  const members = addresses.map((address) => ({ endpoint: address }));
+  const time = await TimeWatch.start({ members, workload, load });
+  const { meter } = time;
+  const sampler = new Sampler(usage, { intervalMs: USAGE_INTERVAL_MS, meter, first: before });
+  const context = { load, server: undefined, onConnected: () => time.loadBegins() };
+  const result = await runMetered(workload, context, () => time.loadEnds()).finally(() => {
+    sampler.stop();
+    time.stop();
+  });
+  const { generatorSeconds } = meter.read();
   const after = await usage();
   const cpuSeconds = (after.cpuSeconds ?? Number.NaN) - (before.cpuSeconds ?? Number.NaN);
   return {
+    ...(await time.explain(result)),
     workload: row.name,
     target: target.name,
     round,
     result,
     cpuSeconds: Number.isNaN(cpuSeconds) ? undefined : cpuSeconds,
     rssBytes: after.rssBytes,
-    usage: watch.stop(after),
-    generatorCpuSeconds: (user + system) / 1e6 + (result.processesCpuSeconds ?? 0),
+    usage: usagePoints(sampler.stop(after)),
+    generatorCpuSeconds: generatorSeconds + (result.processesCpuSeconds ?? 0),
     writeAmplification: undefined,
   };
 }

@@ -1,9 +1,15 @@
 import type { LoadResult } from "../load/load-result.ts";
 import type { Ratio } from "../statistics/paired-ratio.ts";
-import type { UsagePoint } from "./usage/usage-watch.ts";
+import type { Limit } from "./time/limit.ts";
+import type { StorePoint } from "./time/store-points.ts";
+import type { TimeSpent } from "./time/time-spent.ts";
+import type { UsagePoint } from "./usage/usage-points.ts";
 
-/** One run of one workload on one target, with what it cost the server. */
-export interface RunRecord {
+/**
+ * One run of one workload on one target, with what it cost the server. Its limit is absent where no
+ * member served it throughout, and in reports of releases up to 0.5.0.
+ */
+export interface RunRecord extends Partial<Limit> {
   readonly workload: string;
   readonly target: string;
   /** Counts from 0; the runs of one round of a workload were made one after the other. */
@@ -25,7 +31,13 @@ export interface RunRecord {
   /** Only of a cluster, whose other figures are sums over its members. */
   readonly leaderCpuSeconds?: number | undefined;
   readonly leaderRssBytes?: number | undefined;
-  /** What the load generator itself used, so that a reader sees whether it was the limit. */
+  /** The figures behind `limitedBy`. */
+  readonly timeSpent?: TimeSpent;
+  /** The store of one member over time; only of runs of five seconds or more. */
+  readonly store?: readonly StorePoint[] | undefined;
+  /** Bytes of the keys and values that the run put, as a member has counted them. */
+  readonly putBytes?: number | undefined;
+  /** CPU time of all generator processes. */
   readonly generatorCpuSeconds?: number;
   /** Cores that other processes kept busy meanwhile, on average; undefined where not known. */
   readonly otherCores?: number | undefined;
@@ -35,6 +47,8 @@ export interface RunRecord {
   readonly diskBytes?: number;
   /** The data directory without the write-ahead log. */
   readonly storeBytes?: number;
+  /** By how much that grew during the run, for each member. */
+  readonly storeGrowthBytes?: number;
 }
 
 /** Whether a run counted nothing. A server that stood still while disturbed has a rate of 0. */

@@ -28,10 +28,18 @@ export interface LoadResult {
   readonly bands?: readonly Band[];
   /** CPU time of further generator processes, where there were some. */
   readonly processesCpuSeconds?: number;
+  /** The event loop of the one among them that had the least time to spare. */
+  readonly busiestProcess?: ThreadTime | undefined;
   /** CPU time of servers that the workload started, in place of those it ran against. */
   readonly startedCpuSeconds?: number;
   /** The whole histogram, as `LatencyHistogram.toText` writes it. */
   readonly histogram: string;
+}
+
+/** How long a thread ran, and how long it was runnable without a core; NaN except on Linux. */
+export interface ThreadTime {
+  readonly runningSeconds: number;
+  readonly starvedSeconds: number;
 }
 
 /** A stretch of the timeline. */

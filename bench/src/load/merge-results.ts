@@ -1,6 +1,6 @@
 import { LatencyHistogram } from "./latency-histogram.ts";
-import type { LoadResult } from "./load-result.ts";
-import type { TimelinePoint } from "./tally.ts";
+import type { LoadResult, ThreadTime } from "./load-result.ts";
+import { halved, type TimelinePoint } from "./tally.ts";
 
 /** What several processes measured at one time, as one result; at least one. */
 export function mergeResults(results: readonly LoadResult[]): LoadResult {
@@ -27,12 +27,19 @@ export function mergeResults(results: readonly LoadResult[]): LoadResult {
     ...(results[0]!.putBytes !== undefined && { putBytes: sum((result) => result.putBytes!) }),
     errors,
     processesCpuSeconds: sum((result) => result.processesCpuSeconds ?? 0),
+    busiestProcess: results
+      .flatMap((result) => result.busiestProcess ?? [])
+      .toSorted((a, b) => demandOf(b) - demandOf(a))[0],
     figures: mergeFigures(results.map((result) => result.figures)),
     latency: histogram.summary(),
     curve: histogram.curve(),
     timeline: mergeTimelines(results.map((result) => result.timeline)),
     histogram: histogram.toText(),
   };
+}
+
+function demandOf({ runningSeconds, starvedSeconds }: ThreadTime): number {
+  return runningSeconds + starvedSeconds;
 }
 
 /** Rates are summed; for any other figure the largest value is kept. */
@@ -49,7 +56,11 @@ function mergeFigures(all: readonly LoadResult["figures"][]): Record<string, num
 
 /** Rates add up; of latencies the worst stands, since percentiles of parts can't be added. */
 function mergeTimelines(timelines: readonly (readonly TimelinePoint[])[]): TimelinePoint[] {
-  const [first = [], ...others] = timelines;
+  // One process may have ended just before its timeline was halved, and another just after.
+  const widthMs = Math.max(...timelines.map((timeline) => timeline[1]?.atMs ?? 0));
+  const [first = [], ...others] = timelines.map((timeline) =>
+    (timeline[1]?.atMs ?? widthMs) < widthMs ? halved(timeline) : timeline,
+  );
   return first.map((point, i) => {
     const all = [point, ...others.flatMap((timeline) => timeline[i] ?? [])];
     return {

@@ -3,7 +3,7 @@ import { request as requestHttps } from "node:https";
 import { checkServerName, nodeClock } from "@kvorum/base/node";
 import { contextOf, type TlsOptions } from "../wire/transport.ts";
 
-/** Looks up a metric without labels; undefined if the server has none of that name. */
+/** Looks up a sample by its name and labels, as the server writes them; undefined if it has none. */
 export type Metrics = (name: string) => number | undefined;
 
 /** Milliseconds after which a server that doesn't tell its metrics is taken to have none. */
@@ -13,7 +13,7 @@ const METRICS_WITHIN_MS = 10_000;
 export async function readMetrics(address: string, tls: TlsOptions | undefined): Promise<Metrics> {
   const exposition = String(await httpGet(address, { path: "/metrics", tls }));
   return (name) => {
-    const text = new RegExp(`^${name} (\\S+)$`, "m").exec(exposition)?.[1];
+    const text = new RegExp(`^${RegExp.escape(name)} (\\S+)$`, "m").exec(exposition)?.[1];
     return text === undefined ? undefined : Number(text);
   };
 }

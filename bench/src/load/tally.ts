@@ -10,8 +10,10 @@ export interface TimelinePoint {
   readonly p99Us: number;
 }
 
-/** Width of a point of the timeline. */
+/** Width of a point of the timeline, until a long run doubles it. */
 export const SLICE_MS = 100;
+/** At this length a timeline is halved. */
+export const TIMELINE_POINTS_MAX = 1200;
 
 /** Kinds of errors told apart; further ones are counted together. */
 const ERROR_KINDS_MAX = 32;
@@ -26,9 +28,9 @@ export class Tally {
   /** Right responses at any time, those of the warm-up among them. */
   total = 0;
   readonly #revisions = new RevisionSet();
-  readonly #sliceMs: number;
+  #sliceMs: number;
   readonly #slice = new LatencyHistogram();
-  readonly #timeline: TimelinePoint[] = [];
+  #timeline: TimelinePoint[] = [];
   #startMs = Number.POSITIVE_INFINITY;
   #basis: "ends" | "begins" = "ends";
   #endMs = Number.POSITIVE_INFINITY;
@@ -105,6 +107,23 @@ export class Tally {
       p99Us: this.#slice.percentileUs(0.99),
     });
     this.#slice.reset();
+    if (this.#timeline.length === TIMELINE_POINTS_MAX) {
+      this.#timeline = halved(this.#timeline);
+      this.#sliceMs *= 2;
+    }
     this.#sliceEndMs += this.#sliceMs;
   }
+}
+
+/** Joins each two points. The worse latency stands, so that a stall stays visible. */
+export function halved(timeline: readonly TimelinePoint[]): TimelinePoint[] {
+  return Array.from({ length: Math.floor(timeline.length / 2) }, (_, i) => {
+    const [a, b] = [timeline[2 * i]!, timeline[2 * i + 1]!];
+    return {
+      atMs: a.atMs,
+      ratePerSecond: (a.ratePerSecond + b.ratePerSecond) / 2,
+      p50Us: Math.max(a.p50Us, b.p50Us),
+      p99Us: Math.max(a.p99Us, b.p99Us),
+    };
+  });
 }

@@ -1,5 +1,6 @@
 import type { Comparison } from "../compare/run-record.ts";
 import type { Ratio } from "../statistics/paired-ratio.ts";
+import { limitingRun } from "./limits.ts";
 import * as q from "./quantities.ts";
 import { medianOf, summariesOf } from "./summary.ts";
 
@@ -17,6 +18,7 @@ const MEDIANS: Readonly<Record<string, q.Quantity>> = {
   storeBytes: q.STORE,
   diskBytes: q.DISK,
   writeAmplification: q.WRITTEN,
+  storeGrowthPerBytePut: q.GROWTH,
 };
 
 /** Any report as CSV: a row for each workload and server. A cell is empty if it wasn't measured. */
@@ -25,7 +27,7 @@ export function renderCsv(report: Comparison): string {
   const speedOf = (workload: string, target: string) =>
     baseline?.changes.find((one) => one.workload === workload && one.target === target)?.speed;
   const records = report.workloads.flatMap(({ name, point }) =>
-    summariesOf(report, name).map(({ target, unit, runs, ratio, errors, figures }) => ({
+    summariesOf(report, name).map(({ target, unit, runs, ratio, errors, figures, typical }) => ({
       workload: point?.curve ?? name,
       ...(point && { [point.axis]: point.value }),
       server: target,
@@ -35,6 +37,7 @@ export function renderCsv(report: Comparison): string {
       ...ratioCells("ratio", ratio),
       ...(baseline && ratioCells("change", speedOf(name, target))),
       ...Object.fromEntries(Object.entries(MEDIANS).map(([key, of]) => [key, medianOf(runs, of)])),
+      limitedBy: limitingRun({ runs, typical })?.limitedBy,
       ...figures,
     })),
   );

@@ -72,6 +72,10 @@ export const RSS = bytes((run) => run.rssBytes);
 export const PEAK_MEMORY = bytes((run) => run.anonymousPeakBytes || undefined);
 export const DISK = bytes((run) => run.diskBytes);
 export const STORE = bytes((run) => run.storeBytes);
+/** A faster server has taken more writes, so sizes compare only for each byte that was put. */
+export const GROWTH = times(({ storeGrowthBytes, putBytes }) =>
+  putBytes && storeGrowthBytes !== undefined ? Math.max(0, storeGrowthBytes) / putBytes : undefined,
+);
 export const WRITTEN = number((run) => run.writeAmplification);
 
 export const COLD = {

@@ -10,11 +10,13 @@ import { STYLE } from "./html/style.ts";
 import { anchorOf } from "./html/words.ts";
 import { joinReports } from "./join-reports.ts";
 import { kindOf } from "./kinds.ts";
+import { limitsOnScreen } from "./limits.ts";
 import { faultText, markdownRows } from "./markdown.ts";
 import { tableLines, wrap } from "./terminal.ts";
 
 /**
- * A report for a terminal: its table, what follows from it, then everything that went wrong.
+ * A report for a terminal: what limited its runs, its table, what follows from that, and then
+ * everything that went wrong.
  * @param width characters of a line, where that is known
  */
 export function renderText(report: Comparison, width: number | undefined): string {
@@ -23,7 +25,8 @@ export function renderText(report: Comparison, width: number | undefined): strin
   const since = changes
     ? [`\n${wrap(changes.text, { width })}`, ...tableLines(changes.rows, width)]
     : [];
-  return [...kindOf(report).screen(report, width), ...since, ...warnings, ...faultsOf(report)]
+  const tables = [...limitsOnScreen(report, width), ...kindOf(report).screen(report, width)];
+  return [...tables, ...since, ...warnings, ...faultsOf(report)]
     .filter((text) => text !== "")
     .join("\n");
 }

@@ -11,6 +11,7 @@ import {
   UNCLEAR_LEGEND,
 } from "./format.ts";
 import { words } from "./html/words.ts";
+import { limitingRun } from "./limits.ts";
 import { markdownRows } from "./markdown.ts";
 import * as q from "./quantities.ts";
 import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.ts";
@@ -29,9 +30,11 @@ const SCREEN_COLUMNS: readonly Column[] = [
   ["p99", shown(q.P99)],
   ["CPU us", shown(q.number(q.CPU.of))],
   ["RSS", shown(q.RSS)],
-  ["disk", shown(q.DISK)],
+  ["disk/put", shown(q.GROWTH)],
   ["cached", (s) => formatPercent(s.figures.cacheHitRatio)],
 ];
+
+const GROWTH_LEGEND = "disk/put: the store's growth for each byte put";
 
 /** The comparison for a terminal: under each workload a row for each server, with its medians. */
 export function renderTable(report: Comparison, width?: number): string {
@@ -48,7 +51,9 @@ export function renderTable(report: Comparison, width?: number): string {
   ]);
   const lines = tableLines([["", ...columns.map(([head]) => head)], ...rows], width);
   const hasUnclear = rows.flat().some((cell) => cell.startsWith("~"));
-  return [...lines, ...(hasUnclear ? [UNCLEAR_LEGEND] : [])].join("\n");
+  const hasGrowth = columns.some(([head]) => head === "disk/put");
+  const legends = [hasUnclear && UNCLEAR_LEGEND, hasGrowth && GROWTH_LEGEND].filter(Boolean);
+  return [...lines, ...legends].join("\n");
 }
 
 /** The comparison as Markdown: a table of all figures for each workload. */
@@ -62,6 +67,7 @@ export function fullTable(report: Comparison): string {
 
 const COLUMNS: readonly Column[] = [
   ["rate", (s) => formatRate(s.ratePerSecond, s.unit)],
+  ["limited by", (s) => limitingRun(s)?.limitedBy ?? "-"],
   ["spread", (s) => formatPercent(s.spread)],
   ["to the reference", (s) => formatRatio(s.ratio?.value)],
   ["its interval", (s) => formatInterval(s.ratio)],
@@ -71,11 +77,12 @@ const COLUMNS: readonly Column[] = [
   ["server CPU s", shown(q.number((run) => run.cpuSeconds))],
   ["CPU us each", shown(q.number(q.CPU.of))],
   ["leader's CPU us each", shown(q.number(q.cpuEach((run) => run.leaderCpuSeconds).of))],
-  ["client CPU s", shown(q.GENERATOR_CPU)],
   ["resident memory", shown(q.RSS)],
   ["leader's memory", shown(q.bytes((run) => run.leaderRssBytes))],
   ["store on disk", shown(q.STORE)],
   ["disk with log", shown(q.DISK)],
+  ["keys and values put", shown(q.bytes((run) => run.putBytes))],
+  ["store's growth per byte put", shown(q.GROWTH)],
   ["write amplification", shown(q.WRITTEN)],
 ];
 

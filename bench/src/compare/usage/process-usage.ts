@@ -1,5 +1,6 @@
 import { lstatSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { ThreadTime } from "../../load/load-result.ts";
 
 /** What a process has used so far; undefined where the system does not tell (only Linux does). */
 export interface ProcessUsage {
@@ -45,6 +46,25 @@ export function usedBetween(before: ProcessUsage, after: ProcessUsage): RunCost 
     // Both overcount, so the one that grew less is nearer to the truth.
     writtenBytes:
       dirtied === undefined || output === undefined ? undefined : Math.min(dirtied, output),
+  };
+}
+
+/**
+ * The times of a process's main thread, or of the calling thread. Source: Linux's
+ * Documentation/scheduler/sched-stats.rst.
+ */
+export function threadTime(pid: number | "thread-self" = "thread-self"): ThreadTime {
+  const [runningNs, starvedNs] = readProc(pid, "schedstat").split(" ").map(number);
+  return {
+    runningSeconds: (runningNs ?? Number.NaN) / 1e9,
+    starvedSeconds: (starvedNs ?? Number.NaN) / 1e9,
+  };
+}
+
+export function timeBetween(before: ThreadTime, after: ThreadTime): ThreadTime {
+  return {
+    runningSeconds: after.runningSeconds - before.runningSeconds,
+    starvedSeconds: after.starvedSeconds - before.starvedSeconds,
   };
 }
 
@@ -112,7 +132,7 @@ function noteFiles(
   }
 }
 
-function readProc(pid: number, name: string): string {
+function readProc(pid: number | "thread-self", name: string): string {
   try {
     return readFileSync(`/proc/${pid}/${name}`, "utf8");
   } catch {

@@ -1,10 +1,11 @@
 import { readFileSync } from "node:fs";
 import { nodeClock } from "@kvorum/base/node";
+import type { ThreadTime } from "../../load/load-result.ts";
 import type { YieldTurn } from "../../load/sliced-load.ts";
-import { TICKS_PER_SECOND } from "./process-usage.ts";
+import { TICKS_PER_SECOND, threadTime } from "./process-usage.ts";
 
-/** What passed during a server's own turns. */
-interface Reading {
+/** What passed during a server's own turns. The thread is this process's event loop. */
+interface Reading extends ThreadTime {
   readonly elapsedMs: number;
   /** CPU time of this process. */
   readonly generatorSeconds: number;
@@ -14,9 +15,25 @@ interface Reading {
 
 /** A stopwatch for a run, which stands still during the turns of other servers. */
 export class TurnMeter {
-  #before: Reading = { elapsedMs: 0, generatorSeconds: 0, machineSeconds: 0 };
+  /** How long the server was suspended each time. */
+  readonly pausesMs: number[] = [];
+  #before: Reading = {
+    elapsedMs: 0,
+    generatorSeconds: 0,
+    machineSeconds: 0,
+    runningSeconds: 0,
+    starvedSeconds: 0,
+  };
   /** Undefined during a pause. */
   #turnStart: Reading | undefined = now();
+
+  get elapsedMs(): number {
+    return this.read().elapsedMs;
+  }
+
+  get isPaused(): boolean {
+    return this.#turnStart === undefined;
+  }
 
   read(): Reading {
     const [before, start] = [this.#before, this.#turnStart];
@@ -27,6 +44,8 @@ export class TurnMeter {
       elapsedMs: total("elapsedMs"),
       generatorSeconds: total("generatorSeconds"),
       machineSeconds: total("machineSeconds"),
+      runningSeconds: total("runningSeconds"),
+      starvedSeconds: total("starvedSeconds"),
     };
   }
 
@@ -45,6 +64,7 @@ export class TurnMeter {
     this.#before = this.read();
     this.#turnStart = undefined;
     const pausedMs = await yieldTurn();
+    this.pausesMs.push(pausedMs);
     this.#turnStart = now();
     return pausedMs;
   }
@@ -56,6 +76,7 @@ function now(): Reading {
     elapsedMs: nodeClock.nowMs(),
     generatorSeconds: (user + system) / 1e6,
     machineSeconds: busySeconds(),
+    ...threadTime(),
   };
 }
 

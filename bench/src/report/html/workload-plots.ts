@@ -1,9 +1,10 @@
 import type { Comparison, RunRecord } from "../../compare/run-record.ts";
-import type { UsagePoint } from "../../compare/usage/usage-watch.ts";
+import type { StorePoint } from "../../compare/time/store-points.ts";
+import type { UsagePoint } from "../../compare/usage/usage-points.ts";
 import type { TimelinePoint } from "../../load/tally.ts";
 import { escapeHtml, formatList } from "../format.ts";
 import type { Summary } from "../summary.ts";
-import { type Axis, latencyAxis, linearAxis, logAxis } from "./axis.ts";
+import { type Axis, bytesAxis, latencyAxis, linearAxis, logAxis } from "./axis.ts";
 import { figure, lineOf } from "./series.ts";
 import { type Line, svgPlot } from "./svg-plot.ts";
 import { compact } from "./words.ts";
@@ -12,7 +13,7 @@ import { compact } from "./words.ts";
 export const CURVE_SAMPLES_MIN = 100;
 /** Server usage is sampled twice a second; fewer points than this show no trend. */
 const USAGE_POINTS_MIN = 8;
-/** More points than this are drawn as their means, or a line turns into an area. */
+/** More points than this are drawn in groups, or a line turns into an area. */
 const POINTS_MAX = 100;
 const SMALL_HEIGHT = 190;
 
@@ -40,7 +41,12 @@ export function workloadPlots(
   const drawn = (...plots: RunPlot[]) =>
     grid(plots.map((plot) => drawPlot(report, summaries, plot)).join(""));
   if (summaries.some(({ typical }) => typical.result.bands !== undefined)) {
-    return drawn(latencyCurve()) + BANDS_NOTE + grid(disturbedPlots(report, summaries), " pairs");
+    return (
+      drawn(latencyCurve()) +
+      BANDS_NOTE +
+      grid(disturbedPlots(report, summaries), " pairs") +
+      storePlots(report, summaries)
+    );
   }
   const unit = summaries[0]!.unit === "events" ? "puts" : "requests";
   return (
@@ -48,7 +54,8 @@ export function workloadPlots(
     drawn(
       usage("CPU cores that the server keeps busy", "processors", (point) => point.processors),
       usage("Resident memory of the server", "MiB", (point) => point.rssBytes / 2 ** 20),
-    )
+    ) +
+    storePlots(report, summaries)
   );
 }
 
@@ -108,7 +115,7 @@ export function rateOverTime(unit: string): RunPlot {
 const LATENCY_OVER_TIME: RunPlot = {
   ...TIMELINE,
   caption: "Latency over time",
-  points: ({ result }) => over(result.timeline.filter(rateAt), p99At),
+  points: ({ result }) => p99OverTime(result.timeline),
   y: (all) => latencyAxis(all, TAIL),
 };
 
@@ -132,11 +139,7 @@ function disturbedPlots(report: Comparison, summaries: readonly Summary[]): stri
     .map(({ target, typical: { result } }) => ({
       result,
       rate: lineOf(report, target, over(result.timeline, rateAt)),
-      p99: lineOf(
-        report,
-        target,
-        over(result.timeline, p99At).filter(([, us]) => us > 1),
-      ),
+      p99: lineOf(report, target, p99OverTime(result.timeline)),
     }));
   if (shown.length === 0) return "";
   const rates = shown.map(({ rate }) => rate);
@@ -153,16 +156,60 @@ function disturbedPlots(report: Comparison, summaries: readonly Summary[]): stri
   return plots.join("");
 }
 
-const rateAt = (point: TimelinePoint): number => point.ratePerSecond;
-const p99At = (point: TimelinePoint): number => Math.max(1, point.p99Us);
+/** For each target the store's size, the engine's lag and the p99, with its compactions as bands. */
+function storePlots(report: Comparison, summaries: readonly Summary[]): string {
+  const shown = summaries.flatMap(({ target, typical: { store = [], result } }) => {
+    if (store.length < 2) return [];
+    const line = (of: (point: StorePoint) => number | undefined) => {
+      const known = store.filter((point) => of(point) !== undefined);
+      return lineOf(
+        report,
+        target,
+        known.map((point) => [point.atMs / 1000, of(point)!]),
+      );
+    };
+    const bands = store.flatMap(({ atMs, isCompacting }, i) =>
+      isCompacting ? [{ from: (store[i - 1]?.atMs ?? 0) / 1000, to: atMs / 1000 }] : [],
+    );
+    const p99 = lineOf(report, target, p99OverTime(result.timeline));
+    return [{ bands, lines: [line((at) => at.sizeBytes), line((at) => at.lagRevisions), p99] }];
+  });
+  if (shown.length === 0) return "";
+  const heights = (i: number) => heightsOf(shown.map(({ lines }) => lines[i]!));
+  const kinds = [
+    { caption: "size on disk", y: bytesAxis(heights(0), "the store, without the WAL") },
+    { caption: "engine lag", y: linearAxis(Math.max(4, ...heights(1)), "revisions", compact) },
+    { caption: "latency", y: latencyAxis(heights(2).length > 0 ? heights(2) : [1], TAIL) },
+  ];
+  const x = secondsAxis(shown.flatMap(({ lines }) => lines));
+  const rows = shown.map(({ bands, lines }) =>
+    kinds.map(({ caption, y }, i) => {
+      const line = lines[i]!;
+      const plot = svgPlot({ lines: [line], x, y, bands, height: SMALL_HEIGHT });
+      const content = line.points.length > 0 ? plot : `<p class="dim">Not reported.</p>`;
+      return figure(`${line.label}: ${caption}`, content);
+    }),
+  );
+  const note = `<p class="dim">Below, the bands show when a compaction was running.</p>`;
+  const hasBands = shown.some(({ bands }) => bands.length > 0);
+  return (hasBands ? note : "") + rows.map((figures) => grid(figures.join(""))).join("");
+}
+
+const rateAt = (part: readonly TimelinePoint[]): number =>
+  part.reduce((sum, point) => sum + point.ratePerSecond, 0) / part.length;
+
+/** A group of points is drawn as its worst, since a mean would hide a stall. */
+function p99OverTime(timeline: readonly TimelinePoint[]): Line["points"] {
+  const worst = (part: readonly TimelinePoint[]) => Math.max(...part.map(({ p99Us }) => p99Us));
+  return over(timeline, worst).filter(([, us]) => us > 0);
+}
 
 function over(timeline: readonly TimelinePoint[], of: typeof rateAt): Line["points"] {
   const group = Math.ceil(timeline.length / POINTS_MAX);
   const points: [x: number, y: number][] = [];
   for (let i = 0; i < timeline.length; i += group) {
     const part = timeline.slice(i, i + group);
-    const sum = part.reduce((total, point) => total + of(point), 0);
-    points.push([part[0]!.atMs / 1000, sum / part.length]);
+    points.push([part[0]!.atMs / 1000, of(part)]);
   }
   return points;
 }

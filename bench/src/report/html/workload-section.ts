@@ -1,5 +1,6 @@
 import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.ts";
 import { escapeHtml, formatFinding, formatRate } from "../format.ts";
+import { LIMITS_LEGEND, limitsTable } from "../limits.ts";
 import * as q from "../quantities.ts";
 import { type Summary, shown, summariesOf } from "../summary.ts";
 import { allFigures } from "../table.ts";
@@ -43,7 +44,7 @@ function workloadSection(comparison: Comparison, workload: ReportedWorkload): st
   const plots = workloadPlots(comparison, summaries, { isSteady: workload.family === STEADY });
   const names = summaries.map(({ target }) => target);
   const drawn = plots === "" ? "" : `${plots}${legend(comparison, names)}`;
-  return `${open}${rates}${drawn}${details(summaries)}</section>`;
+  return `${open}${rates}${limits(summaries)}${drawn}${details(summaries)}</section>`;
 }
 
 function isReference({ targets }: Comparison, { target }: Summary): boolean {
@@ -54,6 +55,13 @@ function barText(summary: Summary): string {
   const rate = formatRate(summary.ratePerSecond, summary.unit);
   const isSingle = summary.typical.result.latency.count < CURVE_SAMPLES_MIN;
   return isSingle ? `${shown(q.P50)(summary)}, ${rate}` : rate;
+}
+
+function limits(summaries: readonly Summary[]): string {
+  const rows = limitsTable(summaries);
+  if (rows === undefined) return "";
+  const legend = `<summary>How to read this</summary><p>${escapeHtml(LIMITS_LEGEND)}</p>`;
+  return `${plainTable(rows)}<details>${legend}</details>`;
 }
 
 function details(summaries: readonly Summary[]): string {

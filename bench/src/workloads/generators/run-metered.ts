@@ -9,19 +9,24 @@ import { portionOf } from "./portion.ts";
 /**
  * Runs a workload, and adds what only the server's metrics can tell: how many of its reads the
  * cache served, and how long the engine needed to commit its writes.
+ * @param onLoadEnd called after the last response, before any wait for the server
  */
 export async function runMetered(
   workload: Workload,
   context: WorkloadContext,
+  onLoadEnd: () => void,
 ): Promise<LoadResult> {
   const { load } = context;
   // Also before writes: a server's first /metrics request is slow, and must not count as a commit.
   const before = workload.isRead || workload.isWrite ? await cacheCounts(load) : undefined;
   let result = await runWorkload(workload, context);
+  onLoadEnd();
   if (workload.isWrite) {
     const isOpenLoop = workload.takesRate === true && load.ratePerSecond !== undefined;
     const commitWaitMs = await awaitCommits(load);
-    if (!isOpenLoop) result = sustained(result, commitWaitMs);
+    result = isOpenLoop
+      ? { ...result, figures: { ...result.figures, commitWaitMs } }
+      : sustained(result, commitWaitMs);
   }
   await workload.settle?.(context);
   if (before === undefined || !workload.isRead) return result;

@@ -1,0 +1,31 @@
+import { expect, it } from "vitest";
+import type { Comparison, RunRecord } from "../compare/run-record.ts";
+import { renderCsv } from "./csv.ts";
+import { renderHtml, renderText } from "./render.ts";
+import { REPORTS } from "./test-reports.ts";
+
+const explained = (run: RunRecord): RunRecord => ({
+  ...run,
+  ...(run.round === 0 ? { limitedBy: "wal" } : { limitedBy: "engine", limitDetail: "gets" }),
+  timeSpent: { seconds: 2, getShare: 0.71, eventLoop: { running: 0.9, starved: 0.05 } },
+  putBytes: 1e6,
+  storeGrowthBytes: 2.5e6,
+  store: [0, 1000, 2000].map((atMs) => ({ atMs, sizeBytes: 1e6, isCompacting: atMs === 1000 })),
+});
+const withLimits = (report: Comparison) => ({ ...report, runs: report.runs.map(explained) });
+
+it.each(["compare", "replay", "advise"] as const)("%s names the limit of most rounds", (kind) => {
+  const report = withLimits(REPORTS[kind]);
+  expect(renderText(report, undefined)).toMatch(/^ {2}lmdb +engine: gets \d\/\d .* 90\+5 .* 71 %/m);
+  expect(renderHtml(report)).toMatch(/engine: gets \d\/\d<\/td><td>90\+5<\/td><td>71 %/);
+  expect(renderCsv(report)).toContain(",engine");
+  expect(renderText(REPORTS[kind], undefined)).not.toContain("limited by");
+});
+
+it("relates the disk to what was put, and plots the store with its compactions", () => {
+  const report = withLimits(REPORTS["compare-open-loop"]);
+  expect(renderText(report, undefined)).toMatch(/disk\/put\n.*\n.* 2\.50x$/m);
+  const html = renderHtml(report);
+  expect(html).toMatch(/lmdb: size on disk<\/figcaption><svg[^>]*><rect class="band"/);
+  expect(html).toMatch(/lmdb: engine lag<\/figcaption><p class="dim">Not reported/);
+});

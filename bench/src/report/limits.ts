@@ -1,0 +1,89 @@
+import type { Comparison, RunRecord } from "../compare/run-record.ts";
+import type { Operations, ThreadShares, TimeSpent } from "../compare/time/time-spent.ts";
+import { formatLatency, formatPercent, shortName } from "./format.ts";
+import { type Summary, summariesOf } from "./summary.ts";
+import { tableLines, wrap } from "./terminal.ts";
+
+export const LIMITS_LEGEND =
+  "Percentages are shares of the run's time, and overlap. 40+55 means that a thread ran for 40 % " +
+  "and waited for a core for 55 %. WAL syncs include their wait for the event loop. Lag is how " +
+  "long the engine still committed after the last response. 3/5 means three of five rounds.";
+
+type Column = readonly [head: string, cell: (time: TimeSpent) => string];
+
+const SCREEN_COLUMNS: readonly Column[] = [
+  ["cores", ({ cores }) => cores?.toFixed(1) ?? "-"],
+  ["loop", ({ eventLoop }) => thread(eventLoop)],
+  ["WAL", ({ walSyncs }) => formatPercent(walSyncs?.share)],
+  ["commits", ({ commits }) => formatPercent(commits?.share)],
+  ["gets", ({ getShare }) => formatPercent(getShare)],
+  ["throttled", ({ throttledShare }) => formatPercent(throttledShare)],
+  ["lag", ({ lagSeconds }) => (lagSeconds === undefined ? "-" : `${lagSeconds.toFixed(2)} s`)],
+  ["generator", ({ generator }) => thread(generator)],
+];
+
+const PAGE_COLUMNS: readonly Column[] = [
+  ...SCREEN_COLUMNS,
+  ["WAL syncs", ({ walSyncs }) => operations(walSyncs)],
+  ["engine commits", ({ commits }) => operations(commits)],
+  ["loop delay", ({ eventLoopDelayMs = Number.NaN }) => formatLatency(1000 * eventLoopDelayMs)],
+  ["latency in the queue of gets", ({ getQueueShare }) => formatPercent(getQueueShare)],
+  ["member", ({ member }) => member ?? "-"],
+];
+
+/** For a terminal: under each workload a line for each server. Empty for a report without limits. */
+export function limitsOnScreen(report: Comparison, width: number | undefined): string[] {
+  const rows = report.workloads.flatMap(({ name }) => {
+    const lines = rowsOf(summariesOf(report, name), SCREEN_COLUMNS);
+    return lines.length === 0 ? [] : [[name], ...lines.map(([a, ...b]) => [`  ${a}`, ...b])];
+  });
+  if (rows.length === 0) return [];
+  const table = tableLines([["", ...headsOf(SCREEN_COLUMNS)], ...rows], width);
+  return [[...table, wrap(LIMITS_LEGEND, { width }), ""].join("\n")];
+}
+
+/** A head and a row for each server, with all figures; undefined if no run has a limit. */
+export function limitsTable(summaries: readonly Summary[]): string[][] | undefined {
+  const times = summaries.flatMap((summary) => limitingRun(summary)?.timeSpent ?? []);
+  const columns = PAGE_COLUMNS.filter(([, cell]) => times.some((time) => cell(time) !== "-"));
+  const rows = rowsOf(summaries, columns);
+  return rows.length === 0 ? undefined : [["server", ...headsOf(columns)], ...rows];
+}
+
+/** A run with the limit that most rounds had, if possible the typical one. */
+export function limitingRun({
+  runs,
+  typical,
+}: Pick<Summary, "runs" | "typical">): RunRecord | undefined {
+  const judged = [typical, ...runs].filter(({ timeSpent }) => timeSpent !== undefined);
+  return judged.toSorted((a, b) => roundsLike(b, runs) - roundsLike(a, runs))[0];
+}
+
+function roundsLike(run: RunRecord, runs: readonly RunRecord[]): number {
+  return runs.filter(({ limitedBy }) => limitedBy === run.limitedBy).length;
+}
+
+function headsOf(columns: readonly Column[]): string[] {
+  return ["limited by", ...columns.map(([head]) => head)];
+}
+
+function rowsOf(summaries: readonly Summary[], columns: readonly Column[]): string[][] {
+  return summaries.flatMap((summary) => {
+    const run = limitingRun(summary);
+    if (run === undefined) return [];
+    const [alike, all] = [roundsLike(run, summary.runs), summary.runs.length];
+    const detail = run.limitDetail === undefined ? "" : `: ${run.limitDetail}`;
+    const limit = `${run.limitedBy}${detail}${alike < all ? ` ${alike}/${all}` : ""}`;
+    return [[shortName(summary.target), limit, ...columns.map(([, cell]) => cell(run.timeSpent!))]];
+  });
+}
+
+function thread(shares: ThreadShares | undefined): string {
+  if (shares === undefined) return "-";
+  return `${Math.round(100 * shares.running)}+${Math.round(100 * shares.starved)}`;
+}
+
+function operations(all: Operations | undefined): string {
+  if (all === undefined || all.count === 0) return "-";
+  return `${all.count.toLocaleString("en-US")} of ${formatLatency(1000 * all.meanMs)}`;
+}
