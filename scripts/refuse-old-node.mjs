@@ -4,7 +4,8 @@
  */
 export function refuseOldNode() {
   const { node } = process.versions;
-  if (Number.parseInt(node, 10) >= 26) return;
-  console.error(`Node ${node} is too old for Kvorum: use 26 or later.`);
+  const [major, minor] = node.split(".").map(Number);
+  if (major > 26 || (major === 26 && minor >= 15)) return;
+  console.error(`Node ${node} is too old for Kvorum: use 26.15 or later.`);
   process.exit(1);
 }

@@ -80,6 +80,7 @@ test.each(["faults", "kill-rounds"])("%s.mjs says how it is used", (name) => {
 test.each([
   ["start.mjs", "24.24.0"],
   ["package/prepare.mjs", "25.9.0"],
+  ["../dist/bin/kvorum.cjs", "26.9.0"],
   ["../dist/bin/kvorumutl.cjs", "20.20.2"],
 ])("%s says that Node %s is too old", (name, version) => {
   const script = fileURLToPath(new URL(`../../scripts/${name}`, import.meta.url));
@@ -87,8 +88,8 @@ test.each([
   const args = ["--import", `data:text/javascript,${claim}`, script, "--version"];
   expect(spawnSync(process.execPath, args, { encoding: "utf8" })).toMatchObject({
     status: 1,
-    stderr: expect.stringContaining(`${version} is too old for Kvorum: use 26 or later`),
+    stderr: expect.stringContaining(`${version} is too old for Kvorum: use 26.15 or later`),
   });
   const lock = readFileSync(new URL("../../package-lock.json", import.meta.url), "utf8");
-  expect(JSON.parse(lock).packages[""].engines.node).toBe(">=26");
+  expect(JSON.parse(lock).packages[""].engines.node).toBe(">=26.15");
 });

@@ -149,12 +149,12 @@ test("Yarn's Plug'n'Play is named where it fails a start", async () => {
   await expect(startEmbedded({ dataDir: scratch() })).rejects.toThrow("nodeLinker: node-modules");
 });
 
-test("a Node that is too old is refused before the start", async () => {
+test.each(["24.24.0", "26.9.0"])("Node %s is refused before the start", async (version) => {
   const { node } = process.versions;
-  Object.defineProperty(process.versions, "node", { value: "24.24.0" });
+  Object.defineProperty(process.versions, "node", { value: version });
   onTestFinished(() => void Object.defineProperty(process.versions, "node", { value: node }));
   const starting = startEmbedded({ backend: "memory" }).then((server) => server.stop());
-  await expect(starting).rejects.toThrow("Node 24.24.0 is too old for Kvorum: use 26 or later");
+  await expect(starting).rejects.toThrow(`Node ${version} is too old for Kvorum: use 26.15 or`);
 });
 
 test("a wrong flag is named", async () => {

@@ -55,9 +55,10 @@ export async function startEmbedded(
   options: EmbedEngineOptions = {},
 ): Promise<EmbeddedServer & AsyncDisposable> {
   const { node } = process.versions;
+  const [major = 0, minor = 0] = node.split(".").map(Number);
   // npm only warns of `engines`, and a member would fail later, at the first function that is missing.
-  if (Number.parseInt(node, 10) < 26) {
-    throw new Error(`Node ${node} is too old for Kvorum: use 26 or later`);
+  if (major < 26 || (major === 26 && minor < 15)) {
+    throw new Error(`Node ${node} is too old for Kvorum: use 26.15 or later`);
   }
   const lost = unknownProtection(options, []);
   if (lost !== undefined) {
