@@ -7,10 +7,10 @@ import { type Crc32c, loadCrc32c } from "../node/load-crc32c.ts";
 export const crc32c: Crc32c = loadCrc32c();
 
 /**
- * Below this length the table in JavaScript is faster than the call into the native library
- * (180 ns a call, plus next to nothing a byte; the table takes 1 ns a byte).
+ * Below this length the table in JavaScript is faster than the native function. That takes 130 ns
+ * for a view and a call, plus next to nothing a byte; the table takes 1 ns a byte.
  */
-const NATIVE_BYTES_MIN = 160;
+const NATIVE_BYTES_MIN = 128;
 
 /**
  * Continues `crc` over `bytes[start, end)`, as Go's crc32.Update. Unlike `crc32c`, it is quick for

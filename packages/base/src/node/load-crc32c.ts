@@ -1,36 +1,43 @@
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { createRequire } from "node:module";
+// Not by name: an older Node must get as far as the message that it is too old.
+import zlib from "node:zlib";
 
 const require = createRequire(import.meta.url);
+
+// Node 26.15 has it, but @types/node 26.6 lacks it.
+declare module "node:zlib" {
+  function crc32c(data: Uint8Array, value?: number): number;
+}
 
 /** The unsigned CRC-32C of `bytes`; with `crc`, of the bytes that it covers followed by these. */
 export type Crc32c = (bytes: Uint8Array, crc?: number) => number;
 
-interface Library {
-  readonly crc32c: Crc32c;
-}
+/** Below this length Node's function is faster, since its call takes 90 ns instead of 160. */
+const SSE42_BYTES_MIN = 512;
 
 /**
- * Loads the fastest build of `@node-rs/crc32` that this CPU can run.
+ * Node's CRC-32C, and for long inputs a faster one if this CPU can run it.
  *
- * The optional `crc32-sse42` is that library's binary of 1.10.7, for Linux on x64 with glibc. It
- * was compiled for SSE4.2, and crashes on other CPUs as it loads. 1.10.8 runs anywhere, but checks
- * 5 GB a second instead of 24: up to a twelfth of a member's CPU time.
- * Source: napi-rs/node-rs#1205.
- * @throws what the portable build throws if it can't be loaded
+ * The optional `crc32-sse42` is the binary of `@node-rs/crc32` 1.10.7 for Linux on x64 with glibc.
+ * It checks 20 GB a second where Node checks 4, which saves up to a twelfth of a member's CPU time.
+ * It was compiled for SSE4.2, and crashes on other CPUs as it loads. It stays at that version,
+ * since 1.10.8 no longer uses those instructions. Source: napi-rs/node-rs#1205.
  */
 export function loadCrc32c({
   cpuInfoPath = "/proc/cpuinfo",
   muslPath = "/lib/ld-musl-x86_64.so.1",
 } = {}): Crc32c {
+  const ofNode = zlib.crc32c;
   try {
     // Some package managers install a glibc binary on musl too.
-    const fits = hasSse42(cpuInfoPath) && !existsSync(muslPath);
-    if (fits) return (require("crc32-sse42") as Library).crc32c;
+    if (!hasSse42(cpuInfoPath) || existsSync(muslPath)) return ofNode;
+    const { crc32c } = require("crc32-sse42") as { readonly crc32c: Crc32c };
+    return (bytes, crc) => (bytes.length < SSE42_BYTES_MIN ? ofNode : crc32c)(bytes, crc);
   } catch {
-    // No /proc, or no such binary for this system. The portable build gives the same results.
+    // There is no /proc, or no such binary for this system. Node's gives the same results.
+    return ofNode;
   }
-  return (require("@node-rs/crc32") as Library).crc32c;
 }
 
 /** Enough for the first CPU. The kernel generates the others' text only if it is read. */

@@ -1,5 +1,5 @@
+import zlib from "node:zlib";
 import { BUCKETS } from "@kvorum/backends/define";
-import { crc32c } from "@node-rs/crc32";
 import type { FileWindow } from "./file-window.ts";
 
 /**
@@ -108,8 +108,13 @@ function encodeHeader({ family, compression }: BlobHeader): Buffer {
   return header;
 }
 
+// Node 26.15 has it, but @types/node 26.6 lacks it.
+declare module "node:zlib" {
+  function crc32c(data: Uint8Array, value?: number): number;
+}
+
 /** The masked CRC-32C of `bytes`. Source: Mask in util/crc32c.h. */
 function checksumOf(bytes: Buffer): number {
-  const crc = crc32c(bytes);
+  const crc = zlib.crc32c(bytes);
   return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0;
 }
