@@ -20,11 +20,6 @@ import {
 
 afterAll(removeScratch);
 
-function hasGlibc(): boolean {
-  const { header } = process.report.getReport() as { header: object };
-  return "glibcVersionRuntime" in header;
-}
-
 describe("the packed package", () => {
   let folder: string;
   beforeAll(async () => {
@@ -46,29 +41,26 @@ describe("the packed package", () => {
     await expectPagesNamed(bin());
   });
 
-  async function versionWithout(parts: string[]): Promise<string> {
-    const paths = parts.map((part) => join(folder, "node_modules", part)).filter(existsSync);
+  async function kvorumWithout(part: string, ...args: string[]): Promise<string> {
+    const paths = [join(folder, "node_modules", part)].filter(existsSync);
     for (const path of paths) renameSync(path, `${path}-away`);
     try {
-      return await run(folder, "node_modules/.bin/kvorum", ["--version"]);
+      return await run(folder, "node_modules/.bin/kvorum", args);
     } finally {
       for (const path of paths) renameSync(`${path}-away`, path);
     }
   }
 
   test("does without the optional build of its checksums", async () => {
-    expect(await versionWithout(["crc32-sse42"])).toContain("Version");
+    expect(await kvorumWithout("crc32-sse42", "--version")).toContain("Version");
   });
 
-  test.for<[string, string]>([
-    ["@node-rs/crc32-linux-x64-gnu", "the library @node-rs/crc32"],
+  test.each([
+    ["@koromix", "the library koffi"],
     ["kvorum/dist/commands", "kvorum/dist/commands/"],
-  ])("says in one line that %s is missing", async ([part, name], { skip }) => {
-    const whole = join(folder, "node_modules", part);
-    const isForHere = process.platform === "linux" && process.arch === "x64" && hasGlibc();
-    skip(part.endsWith("x64-gnu") && !isForHere, `${part} is not for this machine`);
-    expect(existsSync(whole)).toBe(true);
-    await expect(versionWithout([part, "crc32-sse42"])).rejects.toMatchObject({
+  ])("says in one line that %s is missing", async (part, name) => {
+    expect(existsSync(join(folder, "node_modules", part))).toBe(true);
+    await expect(kvorumWithout(part, "--version")).rejects.toMatchObject({
       stderr: expect.stringMatching(new RegExp(`^the package .*${name}.*npm install .*\\n$`)),
     });
   });

@@ -40,12 +40,12 @@ function killAfterTest(child: ChildProcess): void {
 }
 
 /** A directory in which start.cjs runs `command` as one.js. */
-function packageWith(command: string, { hasKoffi }: { readonly hasKoffi: boolean }): string {
+function packageWith(command: string): string {
   const cwd = scratchDirectory("streams");
   cpSync(inRepository("scripts/package/launcher"), cwd, { recursive: true });
   mkdirSync(join(cwd, "commands"));
   writeFileSync(join(cwd, "commands", "one.js"), command);
-  if (hasKoffi) symlinkSync(inRepository("node_modules"), join(cwd, "node_modules"));
+  symlinkSync(inRepository("node_modules"), join(cwd, "node_modules"));
   return cwd;
 }
 
@@ -100,7 +100,7 @@ try {
 }`;
 
 testWithTerminal("a write to another user's full terminal returns", async () => {
-  const cwd = packageWith("", { hasKoffi: true });
+  const cwd = packageWith("");
   writeFileSync(join(cwd, "fill.cjs"), FILL_TERMINAL);
   writeFileSync(join(cwd, "ended"), "");
   // script(1) reads the terminal, so it is stopped first.
@@ -114,17 +114,13 @@ const COMMAND = `
 for (let i = 0; i < 20; i++) process.stdout.write(String(i % 10).repeat(100_000));
 process.stderr.write("running");`;
 
-testOnLinux.each([
-  ["short", true],
-  ["long", true],
-  ["long", false],
-])("a %s command's output waits for its reader; with koffi: %s", async (run, hasKoffi) => {
-  const cwd = packageWith(COMMAND, { hasKoffi });
+testOnLinux.each(["short", "long"])("a %s command's output waits for its reader", async (run) => {
+  const cwd = packageWith(COMMAND);
   const args = ["-e", `require("./start.cjs").start("one.js", "${run}")`];
   const child = spawn(process.execPath, args, { cwd, env: {} });
   killAfterTest(child);
   expect(String(await once(child.stderr, "data"))).toBe("running");
-  expect(isNonBlocking(child.pid!, 1)).toBe(!hasKoffi);
+  expect(isNonBlocking(child.pid!, 1)).toBe(false);
   const expected = Array.from({ length: 20 }, (_, i) => String(i % 10).repeat(100_000)).join("");
   expect((await text(child.stdout)) === expected).toBe(true);
 });

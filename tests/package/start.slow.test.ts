@@ -6,6 +6,7 @@ import {
   readdirSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
@@ -33,6 +34,7 @@ function runTwice(command: string, ...nodeFlags: string[]): number[] {
   const place = mkdtempSync(join(tmpdir(), "kvorum-start-"));
   onTestFinished(() => rmSync(place, { recursive: true }));
   cpSync(new URL("../../scripts/package/launcher", import.meta.url), place, { recursive: true });
+  symlinkSync(new URL("../../node_modules", import.meta.url), join(place, "node_modules"));
   mkdirSync(join(place, "commands"));
   writeFileSync(join(place, "commands", "one.js"), command);
   const runs = [1, 2].map(() => {

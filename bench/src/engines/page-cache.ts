@@ -1,6 +1,5 @@
 import { closeSync, fdatasyncSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "@kvorum/base";
 import { linuxFunction, type NativeFunction } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
 
@@ -11,15 +10,9 @@ const POSIX_FADV_DONTNEED = process.arch === "s390x" ? 6 : 4;
 export class PageCache {
   readonly #fadvise: NativeFunction;
 
-  /** @throws BenchError "MISSING" except on 64-bit Linux with koffi */
+  /** @throws BenchError "MISSING" except on 64-bit Linux */
   constructor() {
-    let fadvise: NativeFunction | undefined;
-    try {
-      fadvise = linuxFunction("int posix_fadvise(int, int64_t, int64_t, int)");
-    } catch (cause) {
-      const reason = messageOf(cause).split("\n", 1)[0];
-      throw new BenchError("MISSING", `can't load the library koffi (${reason})`, { cause });
-    }
+    const fadvise = linuxFunction("int posix_fadvise(int, int64_t, int64_t, int)");
     if (fadvise === undefined) throw new BenchError("MISSING", "evicting files needs 64-bit Linux");
     this.#fadvise = fadvise;
   }

@@ -44,7 +44,7 @@ const TOO_FEW = "too few calls";
 /** Explains that text, if a cell has it; else "". */
 export function notMeasuredNote(lines: readonly FigureLine[]): string {
   return lines.some(({ cells }) => cells.some(({ text }) => text === NOT_MEASURED))
-    ? "Cold reads are measured only where they come from a disk. That needs Linux, koffi, a " +
+    ? "Cold reads are measured only where they come from a disk. That needs Linux, a " +
         "--scratch-dir that is no tmpfs, and a store of 12 MiB or more that its engine reads from files."
     : "";
 }

@@ -31,8 +31,7 @@ function replaceStream(fd, run) {
   /** @type {import("node:stream").Writable & { tryWrite?: TryWrite; fd?: number; isTTY?: true }} */
   let value;
   if (own === undefined) {
-    const openNodeStream = Object.getOwnPropertyDescriptor(process, name)?.get;
-    value = retryingStream(sharedWriter({ fd, run, isTerminal, openNodeStream }));
+    value = retryingStream(sharedWriter({ fd, run, isTerminal }));
   } else if (isTerminal) {
     value = retryingStream((bytes) => writeSync(own, bytes));
   } else {
@@ -71,17 +70,16 @@ function reopen(fd) {
  * @param {number} options.fd
  * @param {import("./start.cjs").Run} options.run
  * @param {boolean} options.isTerminal
- * @param {(() => unknown) | undefined} options.openNodeStream
  * @returns {TryWrite}
  */
-function sharedWriter({ fd, run, isTerminal, openNodeStream }) {
+function sharedWriter({ fd, run, isTerminal }) {
   // Most runs of a tool print little, and loading koffi would slow each of them down.
   let unpolledBytes = run === "short" ? PIPE_BUF_BYTES : 0;
   /** @type {(() => boolean) | undefined} */
   let isWritable;
   return (bytes) => {
     unpolledBytes -= bytes.length;
-    if (unpolledBytes < 0) isWritable ??= loadPoll(fd, openNodeStream);
+    if (unpolledBytes < 0) isWritable ??= loadPoll(fd);
     if (isWritable?.() === false) throw Object.assign(new Error("EAGAIN"), { code: "EAGAIN" });
     return writeSync(fd, isTerminal ? terminalPart(bytes) : bytes.subarray(0, PIPE_BUF_BYTES));
   };
@@ -100,22 +98,15 @@ function terminalPart(bytes) {
 
 /**
  * @param {number} fd
- * @param {(() => unknown) | undefined} openNodeStream
  * @returns a function that says whether a write would return at once, if only with an error
  */
-function loadPoll(fd, openNodeStream) {
-  try {
-    const poll = require("koffi").load(null).func("int poll(void *, unsigned long, int)");
-    // struct pollfd { int fd; short events; short revents; }
-    const request = new Int16Array(4);
-    new Int32Array(request.buffer)[0] = fd;
-    request[2] = POLLOUT;
-    return () => poll(request, 1, 0) > 0;
-  } catch {
-    // koffi is optional. Without it Node sets O_NONBLOCK after all, since a server must not hang.
-    openNodeStream?.call(process);
-    return () => true;
-  }
+function loadPoll(fd) {
+  const poll = require("koffi").load(null).func("int poll(void *, unsigned long, int)");
+  // struct pollfd { int fd; short events; short revents; }
+  const request = new Int16Array(4);
+  new Int32Array(request.buffer)[0] = fd;
+  request[2] = POLLOUT;
+  return () => poll(request, 1, 0) > 0;
 }
 
 /**

@@ -1,6 +1,6 @@
 // Runs a command of the package. Before that it sets V8's flags, replaces the standard streams,
 // and looks for the code that V8 made of the command at an earlier start.
-const { readFileSync } = require("node:fs");
+const { readFileSync, writeSync } = require("node:fs");
 const { createRequire, Module } = require("node:module");
 const { dirname, join } = require("node:path");
 const { compile } = require("./code-cache.cjs");
@@ -31,6 +31,8 @@ exports.start = (name, run) => {
   const importModule = (/** @type {string} */ specifier) => import(specifier);
   const execute = script.runInThisContext();
   try {
+    // A server's standard streams may need koffi, so the server could not report its absence.
+    if (run === "long") require("koffi");
     execute(module.exports, createRequire(file), module, file, dirname(file), importModule);
   } catch (error) {
     refuseWithout(/** @type {Error} */ (error));
@@ -71,7 +73,10 @@ function readBundle(file) {
  * @param {Error} error
  */
 function refuseWithout(error) {
-  const [, library] = /\/node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(error.stack ?? "") ?? [];
+  const [, library] =
+    /^Cannot find module '([^'./][^']*)'/.exec(error.message) ??
+    /\/node_modules\/((?:@[^/]+\/)?[^/]+)\//.exec(error.stack ?? "") ??
+    [];
   if (library === undefined || library === "kvorum") throw error;
   // A loader reports that it found no binary, and puts the failure of each candidate in `cause`.
   let failure = error;
@@ -81,7 +86,7 @@ function refuseWithout(error) {
   const [reason = ""] = failure.message.split(/\. |\n/, 1);
   const text = `Node ${process.versions.node} can't load the library ${library}: ${reason}`;
   if (!/version `[^']+' not found/.test(reason)) refuse(text);
-  process.stderr.write(`${text}. This system is too old for its binary: use a newer one\n`);
+  writeSync(2, `${text}. This system is too old for its binary: use a newer one\n`);
   process.exit(1);
 }
 
@@ -91,7 +96,8 @@ function refuseWithout(error) {
  */
 function refuse(reason) {
   const { platform, arch } = process;
-  process.stderr.write(
+  writeSync(
+    2,
     `the package kvorum is not whole for ${platform}-${arch}: ${reason}. Install it again on this ` +
       'machine, with "npm install --include=optional", or unpack its archive again\n',
   );

@@ -1,4 +1,4 @@
-// The one place that loads koffi, the optional library for calls of C functions that Node lacks.
+// The one place that loads koffi, the library for calls of C functions that Node lacks.
 import { createRequire } from "node:module";
 import type { load } from "koffi";
 
@@ -26,12 +26,8 @@ export function linuxFunction(declaration: string): NativeFunction | undefined {
 
 let fallocate: NativeFunction | undefined;
 
-/** Linux's fallocate; undefined on other systems, and without koffi. */
+/** Linux's fallocate; undefined on other systems. */
 export function loadFallocate(): NativeFunction | undefined {
-  try {
-    fallocate ??= linuxFunction("int fallocate(int, int, int64_t, int64_t)");
-  } catch {
-    // The library is optional; the caller learns that nothing is reserved.
-  }
+  fallocate ??= linuxFunction("int fallocate(int, int, int64_t, int64_t)");
   return fallocate;
 }

@@ -115,8 +115,7 @@ async function open(options: OpeningOptions, { isRetry = false } = {}): Promise<
     if ((await filesOfStore(fs, path)).length === 0) emptyStore = path;
     if (await fs.isElsewhere?.(path)) logger.warn(STORE_ELSEWHERE, { path });
     // Also without the setting: better a start that fails than a read that ends the member.
-    if (dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION)
-      loadZstd((text) => logger.warn(text));
+    if (dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION) loadZstd();
     const context = installContext(options, dataDir);
     return await (dataDir.hasWal ? recover(options, context) : begin(options, context));
   } catch (error) {

@@ -6,19 +6,18 @@ const MODULE = new URL("../../index.ts", import.meta.url);
 /** What a process prints that asks for compressed values after `sabotage` has run. */
 function outputAfter(sabotage: string): string {
   const script = `${sabotage};
-    import("${MODULE}").then(async ({ loadEngine, loadZstd }) => {
+    import("${MODULE}").then(async ({ loadEngine }) => {
       await loadEngine("leveldb");
       console.log("plain works");
       await loadEngine("leveldb?values=zstd");
-      loadZstd(console.log);
     }).catch((error) => console.log(error.code, error.message))`;
   return spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout;
 }
 
-test("without koffi Node's own zstd takes over with a warning", () => {
+test("a missing koffi is named, with the remedy", () => {
   const output = outputAfter(`const Module = require("node:module"), { _load } = Module;
     Module._load = (name, ...rest) => _load(name === "koffi" ? "no-koffi" : name, ...rest)`);
-  expect(output).toMatch(/^plain works\ncan't call zstd .* several times as long/);
+  expect(output).toMatch(/^plain works\nENGINE .* can't load the library koffi: .*npm install/);
 });
 
 test("nothing is compressed with a damaged dictionary", () => {

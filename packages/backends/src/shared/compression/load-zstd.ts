@@ -4,37 +4,27 @@ import { messageOf, systemCode } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { BackendError } from "../../port/port.ts";
 import { toBackendError } from "../errors/backend-errors.ts";
-import { DirectZstd } from "./direct-zstd.ts";
-import { zlibZstd } from "./zlib-zstd.ts";
-import type { Zstd } from "./zstd.ts";
+import { nativeError } from "../os/native-library.ts";
+import { Zstd } from "./zstd.ts";
 
 /** A thread has its libraries once, whatever stores it serves. */
 let loaded: Zstd | undefined;
 
 /**
  * This thread's zstd with Kvorum's dictionary. The first call opens files, and takes some 10 ms.
- * @param warn called if only the slow implementation is available
- * @throws BackendError "ENGINE" if the dictionary is damaged; "IO" if file descriptors have run out
+ * @throws BackendError "ENGINE" if the installation is broken; "IO" if file descriptors have run out
  */
-export function loadZstd(warn?: (message: string) => void): Zstd {
-  loaded ??= quickestZstd(readDictionary());
-  if (!(loaded instanceof DirectZstd)) warn?.(SLOW);
-  return loaded;
-}
-
-const SLOW =
-  "can't call zstd through the library koffi, so compressed values take several times as long; " +
-  'if koffi is missing, run "npm install --include=optional"';
-
-function quickestZstd(dictionary: Buffer): Zstd {
+export function loadZstd(): Zstd {
+  if (loaded !== undefined) return loaded;
+  const dictionary = readDictionary();
   try {
-    return new DirectZstd(dictionary);
-  } catch {
+    loaded = new Zstd(dictionary);
+  } catch (cause) {
     // Throws if descriptors are short, of which a loader says only that it found nothing.
     readDictionary();
-    // `loadZstd` warns of it.
-    return zlibZstd(dictionary);
+    throw nativeError("koffi", cause);
   }
+  return loaded;
 }
 
 /** Values compressed with a corrupt dictionary could not be read with an intact one. */

@@ -1,18 +1,18 @@
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { createPrng } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
 import { COMPRESSED_VALUE_BYTES } from "../limits.ts";
 import { plainLengthOf } from "./compressed-value.ts";
-import { DirectZstd } from "./direct-zstd.ts";
 import { readDictionary } from "./load-zstd.ts";
 import { textOf } from "./test-values.ts";
-import { zlibZstd } from "./zlib-zstd.ts";
+import { Zstd } from "./zstd.ts";
 
 const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
 const dictionary = readDictionary();
-const WAYS = Object.entries({ direct: new DirectZstd(dictionary), ofNode: zlibZstd(dictionary) });
+const zstd = new Zstd(dictionary);
 
 test("the dictionary is the one that stores of version 3 need", () => {
   expect(createHash("sha256").update(dictionary).digest("hex")).toBe(
@@ -20,19 +20,25 @@ test("the dictionary is the one that stores of version 3 need", () => {
   );
 });
 
-describe.each(WAYS)("%s", (_, zstd) => {
+describe("frames", () => {
   const { least, most } = COMPRESSED_VALUE_BYTES;
 
-  test.each([least, 65_791, 65_792, 600_000, most])("every way reads %i bytes", (length) => {
-    const text = textOf(length, 1);
-    const frame = Buffer.from(zstd.compress(text));
-    expect(plainLengthOf(frame)).toBe(length);
-    for (const [, reader] of WAYS) {
-      const value = Buffer.alloc(length);
-      expect(reader.decompress({ frame, value })).toBe(true);
-      expect(value.equals(text)).toBe(true);
-    }
-  });
+  test.each([least, 65_791, 65_792, 600_000, most])(
+    "%i bytes agree with Node's own zstd",
+    (length) => {
+      const text = textOf(length, 1);
+      const frame = Buffer.from(zstd.compress(text));
+      expect(plainLengthOf(frame)).toBe(length);
+      expect(zstdDecompressSync(frame, { dictionary }).equals(text)).toBe(true);
+      // Earlier releases wrote such frames where koffi was missing.
+      const ofNode = zstdCompressSync(text, { dictionary, pledgedSrcSize: length });
+      for (const written of [frame, ofNode]) {
+        const value = Buffer.alloc(length);
+        expect(zstd.decompress({ frame: written, value })).toBe(true);
+        expect(value.equals(text)).toBe(true);
+      }
+    },
+  );
 
   test("a frame that is cut, or of another length, is refused", () => {
     const frame = Buffer.from(zstd.compress(textOf(1_000, 1)));

@@ -32,7 +32,7 @@ export const fileLocks: FileLocks = {
   },
 
   isFlocked(path) {
-    const flock = loadFlock();
+    const flock = linuxFunction("int flock(int, int)");
     if (flock === undefined) return false;
     const descriptor = openSync(path, "r+");
     try {
@@ -42,15 +42,6 @@ export const fileLocks: FileLocks = {
     }
   },
 };
-
-function loadFlock(): ReturnType<typeof linuxFunction> {
-  try {
-    return linuxFunction("int flock(int, int)");
-  } catch {
-    // The library is optional. The lock on the WAL still shows a running etcd.
-    return undefined;
-  }
-}
 
 /**
  * A byte past the end of any file, since on SMB a lock blocks writers. macOS locks whole files

@@ -52,10 +52,6 @@ function isBtrfs(directory: string): boolean {
 
 /** As `chattr +C`, which works on an empty file only. */
 function forbidCopyOnWrite(descriptor: number): void {
-  try {
-    const ioctl = linuxFunction("int ioctl(int, unsigned long, const int *)");
-    ioctl?.(descriptor, FS_IOC_SETFLAGS, Int32Array.of(FS_NOCOW_FL));
-  } catch {
-    // koffi is optional, and the file works without the flag for as long as the disk has space.
-  }
+  const ioctl = linuxFunction("int ioctl(int, unsigned long, const int *)");
+  ioctl?.(descriptor, FS_IOC_SETFLAGS, Int32Array.of(FS_NOCOW_FL));
 }

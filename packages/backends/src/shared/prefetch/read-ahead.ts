@@ -34,7 +34,7 @@ export type Advise = (descriptor: number, position: number, bytes: number) => vo
 type Warn = ((message: string) => void) | undefined;
 
 export interface ReadAheadOptions {
-  /** Called once if the OS supports prefetching but the library for it is missing. */
+  /** Called once if the OS supports prefetching, but loading the call for it fails. */
   readonly warn: Warn;
   /** Requests are waiting for these pages, so all hints are issued at once. */
   readonly isUrgent?: boolean;
@@ -197,9 +197,9 @@ function loadAdvise(warn: Warn): Advise | "missing" {
     return (descriptor, position, bytes) =>
       fadvise(descriptor, position, bytes, POSIX_FADV_WILLNEED);
   } catch (error) {
+    // A thread loads it amid its work, when descriptors may be short. No commit may fail for a hint.
     warn?.(
-      `can't load the library koffi (${messageOf(error).split("\n", 1)[0]}), so what is not in ` +
-        'memory is read page by page, which takes longer: run "npm install --include=optional"',
+      `can't prefetch, so reads from the disk take longer: ${messageOf(error).split("\n", 1)[0]}`,
     );
     return "missing";
   }

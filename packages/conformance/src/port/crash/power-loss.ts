@@ -101,5 +101,5 @@ function makeDisk(context: ConformanceContext, directory: string): PowerDisk {
     }
     disk?.remove();
   }
-  return context.cannotCheck(`this needs a loop device, mkfs and koffi (${reasons.join("; ")})`);
+  return context.cannotCheck(`this needs a loop device and mkfs (${reasons.join("; ")})`);
 }

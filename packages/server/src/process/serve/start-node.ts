@@ -1,8 +1,8 @@
 import type { RequestListener } from "node:http";
 import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvorum/api";
-import { lockDirectory, reserveSpace } from "@kvorum/backends";
+import { lockDirectory, nativeError, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
-import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { loadNativeLibrary, nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.ts";
 import type { RequestOutputs } from "../../operations/diagnostics/request-observer.ts";
@@ -79,6 +79,7 @@ const HTTP_DRAIN_MAX_MS = 1_000;
  */
 export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
+  requireKoffi();
   const chosen = await chooseEngine({ ...given, fs: disk.fs });
   const { engine } = chosen;
   const startLog = new StartLog(given.config, logger);
@@ -248,3 +249,14 @@ const SERVICES = [
   healthpb.HealthDefinition,
   kvorumpb.DiagnosticsDefinition,
 ];
+
+/** A broken installation must fail the start, and not the first WAL segment that is added later. */
+function requireKoffi(): void {
+  try {
+    loadNativeLibrary(null);
+  } catch (cause) {
+    throw new StartError("a library can't be loaded", nativeError("koffi", cause).message, {
+      cause,
+    });
+  }
+}

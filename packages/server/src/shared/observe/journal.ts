@@ -29,7 +29,7 @@ export class Journal {
   readonly #descriptor: number;
   readonly #connect: () => boolean;
 
-  /** @throws Error if nothing listens at `path`, or koffi can't be loaded */
+  /** @throws Error if nothing listens at `path` */
   constructor(path: string) {
     const socket = linuxFunction("int socket(int, int, int)");
     const connect = linuxFunction("int connect(int, const void *, unsigned int)");
