@@ -1,4 +1,4 @@
-import type { Metric, Registry } from "prom-client";
+import type { Metric, Registry } from "@prometheus-io/client";
 import type { Histogram } from "./histogram.ts";
 
 export type MetricType = "counter" | "gauge" | "histogram";

@@ -1,6 +1,6 @@
 import { type Clock, turn } from "@kvorum/base";
 import { thisBuild } from "@kvorum/base/node";
-import type { Registry } from "prom-client";
+import type { Registry } from "@prometheus-io/client";
 import {
   type FeatureGates,
   type Gate,
@@ -134,7 +134,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
 
 /** The library is loaded with the first scrape: a start is 50 ms shorter. */
 async function registryOf(families: readonly MetricFamily[]): Promise<Registry> {
-  const { Registry } = await import("prom-client");
+  const { Registry } = await import("@prometheus-io/client");
   const registry = new Registry();
   for (const family of [...families].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     registerFamily(registry, family);
