@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
@@ -21,7 +22,7 @@ import { testUnless } from "../support/skip.ts";
 
 /** Clusters of real processes whose certificates change, expire, or are their own. */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 /** Where the faults have a real etcd, these tests of Kvorum's certificates have the default engine. */
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite")
   .split(",")

@@ -1,3 +1,4 @@
+import { testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { FAULTS } from "../support/cluster-faults.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
@@ -11,7 +12,7 @@ import { testUnless } from "../support/skip.ts";
  * these a real one is a member.
  */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const kinds = Object.keys(FAULTS).length;
 const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? sampleSize({ whole: kinds, sample: 2 }));
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
@@ -22,7 +23,6 @@ const test = testUnless(engines.includes("etcd") ? whyNotMixed() : undefined);
 test(
   `${rounds} faults on ${engines.join(", ")} lose nothing acknowledged (seed ${seed})`,
   async () => {
-    console.log(`faults: KVORUM_SEED=${seed}`);
     const onRound = (line: string) => console.log(line);
     const matrix: Parameters<typeof runFaultRounds>[0]["matrix"] = new Map();
     try {

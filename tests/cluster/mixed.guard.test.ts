@@ -1,5 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import { addUsers, useUsers } from "../support/cluster-auth.ts";
@@ -22,7 +23,7 @@ const PHASES = 5;
 const OPS_AT_ONCE = 16;
 const SECONDS_MIN = 180;
 const OPS_PER_SECOND_MIN = 30;
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 
 const isOlder = isBefore37();
 const needsEtcd = testUnless(whyNotMixed());
@@ -50,7 +51,6 @@ describe("one cluster of Kvorum and etcd", () => {
     needsEtcd(
       `${title}, ${OPS} operations (seed ${seed})`,
       async () => {
-        console.log(`${title}: KVORUM_SEED=${seed}`);
         const cluster = await TestCluster.start({ programs: founders, args: COMPACTION_ARGS });
         try {
           await live(cluster, joiner);

@@ -2,6 +2,7 @@ import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { CheckedLoad, isAway } from "../support/checked-load.ts";
 import { CheckedWatches } from "../support/checked-watches.ts";
@@ -19,7 +20,7 @@ import { sampleOf, sampleSize } from "../support/sample.ts";
  * KVORUM_SMALL_ROUNDS says how often, KVORUM_SMALL_BACKENDS on which engines.
  */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const rounds = Number(process.env.KVORUM_SMALL_ROUNDS ?? sampleSize({ whole: 3, sample: 1 }));
 const engines =
   process.env.KVORUM_SMALL_BACKENDS?.split(",") ??

@@ -1,4 +1,5 @@
 import { fileURLToPath } from "node:url";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import { PeerNetwork } from "../support/cluster-network.ts";
@@ -11,7 +12,7 @@ import { sampleOf, sampleSize } from "../support/sample.ts";
  * KVORUM_INSTALL_ROUNDS says how often, KVORUM_INSTALL_BACKENDS on which engines.
  */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const engines =
   process.env.KVORUM_INSTALL_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"]);
 const SECONDS_PER_ROUND_MAX = 300;
@@ -24,7 +25,6 @@ for (const [i, engine] of engines.entries()) {
   test(
     `interrupted snapshot installs on ${engine} lead to the leader's content (seed ${seed})`,
     async () => {
-      console.log(`snapshot installs on ${engine}: KVORUM_SEED=${seed}`);
       const onRound = (line: string) => console.log(line);
       const report = await runInstallRounds({ engine, rounds, seed, onRound });
       console.log(`${engine}: ${JSON.stringify(report)}`);

@@ -1,6 +1,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { loadEngine, openRemains } from "@kvorum/backends";
 import { createPrng } from "@kvorum/base";
+import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { type Client, op } from "@kvorum/client";
 import { revisionKeyMain, revisionKeySub } from "@kvorum/mvcc";
 import { afterAll, describe, expect, test } from "vitest";
@@ -32,9 +33,8 @@ import { rollBackStore, storeOf } from "../support/store-damage.ts";
  * A whole salvage takes a second, so the engines' readers alone get many more rounds of property 2.
  * KVORUM_SEED repeats a round, and KVORUM_SEEDS makes more.
  */
-const { KVORUM_SEED, KVORUM_SEEDS } = process.env;
-const ROUNDS = Number(KVORUM_SEEDS ?? (KVORUM_SEED === undefined ? 4 : 1));
-const SEEDS = Array.from({ length: ROUNDS }, (_, i) => Number(KVORUM_SEED ?? 0) + i);
+const { KVORUM_SEEDS } = process.env;
+const SEEDS = testSeeds(4, { fixed: 0 });
 const READS_PER_ROUND = 3 * DAMAGE_KINDS.length;
 const ROOT = { username: "root", password: "root's password" };
 
@@ -314,7 +314,7 @@ describe.each(sampleOf(diskEngines()))("with %s", (engine) => {
   };
   const testFor = (beginning: string) => ("etcd" in BEGINNINGS[beginning]! ? testWithEtcd : test);
   // In RocksDB, seed 6 corrupts a block that a compaction reads, and seed 9 removes a blob file.
-  const seeds = engine === "rocksdb" && !KVORUM_SEED && !KVORUM_SEEDS ? [6, 9] : SEEDS;
+  const seeds = engine === "rocksdb" && !isSeedGiven() && !KVORUM_SEEDS ? [6, 9] : SEEDS;
 
   describe.each(beginnings)("%s", (beginning) => {
     const outcomes: Record<string, number> = {};

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { owned } from "../support/children.ts";
@@ -16,7 +17,7 @@ import { launchKvorum, type ServerProcess, startEtcd, startKvorum } from "../sup
 
 const UTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 const ROUNDS = Number(process.env.KVORUM_ADOPT_ROUNDS ?? 2);
-const SEED = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
+const SEED = testSeed();
 const ENGINES = diskEngines();
 const etcd = etcdOf("3.7");
 

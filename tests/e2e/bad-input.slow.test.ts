@@ -1,5 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
 import { grpcFrame, rawBytes, rawCall } from "../support/raw-grpc.ts";
@@ -7,7 +8,7 @@ import { kv, lease, maintenance, put, Rpc, range } from "../support/rpc.ts";
 
 /** Requests that are wrong in every way: each gets its response, and others are served on. */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const PREFACE = Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
 const PUT = "/etcdserverpb.KV/Put";
 const TXN = "/etcdserverpb.KV/Txn";

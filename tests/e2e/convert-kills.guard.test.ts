@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
@@ -18,7 +19,7 @@ import { scratchDirectory } from "../support/processes.ts";
 
 const UTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 const ROUNDS = Number(process.env.KVORUM_CONVERT_ROUNDS ?? 6);
-const SEED = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
+const SEED = testSeed();
 const ENGINES = diskEngines();
 const [fileSystem] = powerFileSystems();
 

@@ -1,3 +1,4 @@
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { runKillRounds } from "../support/kill-rounds.ts";
@@ -8,7 +9,7 @@ import { sampleSize } from "../support/sample.ts";
  * that replays the draws: `node scripts/kill-rounds.mjs --rounds 200 --engine lmdb --seed 1`.
  */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const only = process.env.KVORUM_KILL_ENGINE;
 const rounds = process.env.KVORUM_KILL_ROUNDS;
 const SECONDS_PER_ROUND_MAX = 90;
@@ -21,7 +22,6 @@ for (const engine of engines) {
   test(
     `${count} kills on ${engine} lose nothing acknowledged (seed ${seed})`,
     async () => {
-      console.log(`${engine}: KVORUM_SEED=${seed}`);
       const onRound = rounds === undefined ? undefined : (line: string) => console.log(line);
       const report = await runKillRounds({ engine, rounds: count, seed, onRound });
       console.log(`${engine}, ${count} rounds: ${JSON.stringify(report)}`);

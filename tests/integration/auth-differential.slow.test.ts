@@ -1,6 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { isOfAllVersions } from "../support/auth-before-37.ts";
 import {
@@ -27,7 +28,7 @@ const LOGIN_PERCENT = 60;
 /** The least that bcrypt takes: its time is not what is tested. */
 const ARGS = ["--bcrypt-cost=4"];
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
+const seed = testSeed();
 const etcd = findEtcd();
 
 const whyNot = etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined;
@@ -85,7 +86,6 @@ function tokenOf(caller: AuthOp["caller"]): string | undefined {
 needsEtcd(
   `users are allowed and refused as etcd does, on ${OPS} random requests`,
   async () => {
-    console.log(`differential test with authentication: KVORUM_SEED=${seed}`);
     const [node, real] = await Promise.all([
       startKvorum("lmdb", { args: ARGS }),
       startEtcd(etcd!, { args: ARGS }),

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import {
   comparable,
@@ -27,7 +28,7 @@ const TEST_TIMEOUT_MS = 900_000;
 /** Reads that follow each other are sent together. */
 const READS_AT_ONCE = 16;
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
+const seed = testSeed();
 const etcd = findEtcd();
 const needsEtcd = testUnless(
   etcd === undefined ? "no etcd on PATH or in KVORUM_TEST_ETCD" : undefined,
@@ -50,7 +51,6 @@ function isRead(op: RandomOp): boolean {
 needsEtcd(
   `${ENGINES.join(", ")} respond as etcd does on ${OPS} random requests`,
   async () => {
-    console.log(`differential test: KVORUM_SEED=${seed}`);
     const servers = await Promise.all([
       startEtcd(etcd!),
       ...ENGINES.map((engine) => startKvorum(engine, { args: ["--unsafe-no-fsync"] })),

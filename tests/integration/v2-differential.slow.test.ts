@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect } from "vitest";
 import { findV2Etcd } from "../support/etcd-release.ts";
 import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
@@ -10,7 +11,7 @@ import { askV2, comparableV2, type V2Request } from "../support/v2-client.ts";
 
 const REQUESTS = Number(process.env.KVORUM_V2_REQUESTS ?? 1_000);
 const WATCH_ROUNDS = 10;
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
+const seed = testSeed();
 const etcd = findV2Etcd();
 const needsEtcd = testUnless(
   etcd === undefined ? "no etcd before 3.6 on PATH or in KVORUM_TEST_ETCD" : undefined,
@@ -21,7 +22,6 @@ let real: ServerProcess;
 
 beforeAll(async () => {
   if (etcd === undefined) return;
-  console.log(`differential test of the v2 API: KVORUM_SEED=${seed}`);
   const options = { args: ["--enable-v2"] };
   [node, real] = await Promise.all([startKvorum("memory", options), startEtcd(etcd, options)]);
   await versionDecided();

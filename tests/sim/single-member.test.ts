@@ -9,6 +9,7 @@ import {
   writeResponse,
 } from "@kvorum/api";
 import { type CrashMode, createPrng, type Prng } from "@kvorum/base";
+import { testSeeds } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { deleteRange, put, range } from "../support/rpc.ts";
 import { SimulatedMember } from "../support/simulated-member.ts";
@@ -26,8 +27,7 @@ import {
  * KVORUM_SEED=7 runs that one, with KVORUM_SEEDS=100 as many from there on.
  */
 
-const firstSeed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
-const SEEDS = Number(process.env.KVORUM_SEEDS ?? (process.env.KVORUM_SEED === undefined ? 12 : 1));
+const seeds = testSeeds(12);
 /** Seeds within which a log that isn't synced is sure to lose something. */
 const UNSAFE_SEEDS = 10;
 const LIVES = 5;
@@ -209,7 +209,6 @@ function difference(before: Map<string, string>, now: Map<string, string>): Seen
 }
 
 describe("a simulated member", () => {
-  const seeds = Array.from({ length: SEEDS }, (_, i) => (firstSeed + i) % 2 ** 32);
   test.each(seeds)("loses nothing acknowledged (KVORUM_SEED=%i)", async (seed) => {
     const run = new Run(seed);
     await run.all();
@@ -219,7 +218,7 @@ describe("a simulated member", () => {
   test("would be caught losing something if its log were not synced", async () => {
     let lost = 0;
     for (let i = 0; i < UNSAFE_SEEDS && lost === 0; i++) {
-      const seed = (firstSeed + i) % 2 ** 32;
+      const seed = seeds[0]! + i;
       await new Run(seed, { unsafeNoSync: true }).all().catch(() => lost++);
     }
     expect(lost).toBeGreaterThan(0);

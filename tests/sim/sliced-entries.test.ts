@@ -3,6 +3,7 @@ import { encodeProposal, etcdserverpb, mvccpb, ProposalField } from "@kvorum/api
 import { createMemoryEngine, MemoryDisk } from "@kvorum/backends";
 import { readConsistentIndex } from "@kvorum/backends/digest";
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
+import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { checkedView, mvccLimits, revisionKeyMain, scrubStore } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { afterEach, expect, test } from "vitest";
@@ -24,7 +25,7 @@ import { openingOf } from "../../packages/server/src/testing/open-content.ts";
 
 const UNPACED = { clock: new SimulatedClock(), pauseFactor: () => 0, isStopped: () => false };
 
-const RUNS = Number(process.env.KVORUM_SEEDS ?? 12);
+const RUNS = 12;
 const ENTRIES = 70;
 const LEASES = [1n, -2n];
 const ALL_KEYS = { key: "\0", rangeEnd: "\0" };
@@ -44,16 +45,13 @@ afterEach(restoreLimits);
  * KVORUM_SEED repeats a run, KVORUM_SEEDS makes more.
  */
 test("nobody sees half an entry, and each applies once", { timeout: 600_000 }, async () => {
-  const given = process.env.KVORUM_SEED;
-  const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
-  console.log(`KVORUM_SEED=${first}`);
   const reached = new Set<string>();
-  for (let seed = first; seed < first + (given === undefined ? RUNS : 1); seed++) {
+  for (const seed of testSeeds(RUNS)) {
     await new Run(seed, reached).all().catch((cause: unknown) => {
       throw new Error(`KVORUM_SEED=${seed}`, { cause });
     });
   }
-  if (given !== undefined) return;
+  if (isSeedGiven()) return;
   expect([...reached].sort()).toEqual(["hash", "kill", "scrub", "snapshot", "stop", "watch"]);
 });
 

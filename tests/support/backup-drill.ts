@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import {
   asRoot,
@@ -24,8 +25,7 @@ import { scratchDirectory } from "./scratch.ts";
 
 /** A cluster under load and faults is destroyed, and restored to revisions at which it was read. */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`backup tests: KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const ENGINES = ["lmdb", "leveldb", "sqlite"];

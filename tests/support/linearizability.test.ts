@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import {
   checkLinearizability,
@@ -171,8 +172,7 @@ function truthfulHistory(seed: number, operations: number): HistoryEntry[] {
 }
 
 test("accepts histories of a real register, and rejects them with one read changed", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
-  console.log(`linearizability: KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   for (let i = 0; i < 40; i++) {
     const history = truthfulHistory(seed + i, 400);
     expect(checkLinearizability(history).isLinearizable, `history ${i}`).toBe(true);

@@ -2,7 +2,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { gzipSync } from "node:zlib";
 import { createPrng, type Prng, SimulatedClock } from "@kvorum/base";
-import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
+import { FUZZ_TIMEOUT_MS, fuzz, type Mutator, testSeed } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
 import { GrpcServer } from "./grpc-server.ts";
 import { CLIENT_PREFACE, Flag, FRAME_HEADER_BYTES, FrameType } from "./http2/frame.ts";
@@ -16,7 +16,7 @@ import {
 import { STATIC_TABLE_END } from "./http2/hpack/static-table.ts";
 import type { Http2Handler } from "./http2-exchange.ts";
 import type { TransportLimits } from "./limits.ts";
-import { echoMethods, startHarness, testSeed } from "./testing/harness.ts";
+import { echoMethods, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -70,7 +70,6 @@ function damaged(bytes: Buffer, prng: Prng): Buffer {
 
 it("survives what a hostile client sends, and serves the others meanwhile", async () => {
   const seed = testSeed();
-  console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const harness = await startHarness({ limits: { lingerMs: 50 } });
   const witness = await RawClient.handshake(harness.port);

@@ -7,6 +7,7 @@ import {
   type RawResponse,
 } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { testSeeds } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "./limits.ts";
 import type { LatestRecord } from "./read/read-latest.ts";
@@ -33,10 +34,7 @@ test("agrees with the model", async () => {
   // Some of the tiny records count as large.
   vi.spyOn(limits, "largeRecordBytes", "get").mockReturnValue(storedBytes(14, false) as never);
   onTestFinished(() => void vi.restoreAllMocks());
-  const given = process.env.KVORUM_SEED;
-  const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
-  console.log(`KVORUM_SEED=${first}`);
-  for (let seed = first; seed < first + (given === undefined ? RUNS : 1); seed++) {
+  for (const seed of testSeeds(RUNS)) {
     try {
       await run(seed);
     } catch (error) {

@@ -1,3 +1,4 @@
+import { testSeeds } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import { canNobodyLead } from "./testing/election-outlook.ts";
 import { Environment } from "./testing/environment.ts";
@@ -5,11 +6,7 @@ import { runScript } from "./testing/script.ts";
 import { Simulation, type SimulationOptions } from "./testing/simulation.ts";
 
 /** KVORUM_SEED=<n> runs that seed alone. */
-const given = process.env.KVORUM_SEED;
-const first = given === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(given);
-const runs = given === undefined ? 150 : 1;
-// Said before the first run, for whoever is ended within one.
-console.log(`simulated groups: KVORUM_SEED=${first} and the ${runs - 1} after it`);
+const seeds = testSeeds(150);
 
 function simulate(seed: number, world: Omit<SimulationOptions, "seed" | "actions">): void {
   const simulation = new Simulation({ seed, actions: 3_000, ...world });
@@ -30,24 +27,24 @@ function simulate(seed: number, world: Omit<SimulationOptions, "seed" | "actions
  */
 const UNTIMED = { timeout: 0 };
 
-describe(`random runs from seed ${first}`, () => {
+describe(`random runs from seed ${seeds[0]}`, () => {
   it("keeps Raft's guarantees with a fixed group", UNTIMED, () => {
-    for (let i = 0; i < runs; i++) simulate(first + i, { changesMembers: false });
+    for (const seed of seeds) simulate(seed, { changesMembers: false });
   });
 
   it("keeps them while members come and go", UNTIMED, () => {
-    for (let i = 0; i < runs; i++) simulate(first + i, { changesMembers: true });
+    for (const seed of seeds) simulate(seed, { changesMembers: true });
   });
 
   it("leaves nobody without entries where leaders forget what all hold", UNTIMED, () => {
-    for (let i = 0; i < runs; i++) {
-      simulate(first + i, { changesMembers: false, trimsOnly: true });
+    for (const seed of seeds) {
+      simulate(seed, { changesMembers: false, trimsOnly: true });
     }
   });
 
   it("keeps them while old entries stand on the disk alone", UNTIMED, () => {
-    for (let i = 0; i < runs; i++) {
-      simulate(first + i, { changesMembers: i % 2 === 0, loadedBytesMax: i % 20 });
+    for (const [i, seed] of seeds.entries()) {
+      simulate(seed, { changesMembers: i % 2 === 0, loadedBytesMax: i % 20 });
     }
   });
 });

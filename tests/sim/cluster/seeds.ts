@@ -1,5 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { brotliDecompressSync } from "node:zlib";
+import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { mvccLimits } from "@kvorum/mvcc";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { codecOf } from "../../../packages/backends/src/snapshot/recordstream/codings.ts";
@@ -28,10 +29,8 @@ export interface Suite extends Omit<SeedOptions, "trace"> {
  *   KVORUM_SEED=1000 KVORUM_SEEDS=2000   runs that many seeds, and prints the paths they reached
  */
 export function describeSeeds(suite: Suite): void {
-  const { KVORUM_SEED, KVORUM_SEEDS } = process.env;
-  const isDefaultRun = KVORUM_SEED === undefined && KVORUM_SEEDS === undefined;
-  const count = isDefaultRun ? suite.seeds : Number(KVORUM_SEEDS ?? 1);
-  const seeds = Array.from({ length: count }, (_, i) => Number(KVORUM_SEED ?? 1) + i);
+  const seeds = testSeeds(suite.seeds, { fixed: 1 });
+  const isDefaultRun = !isSeedGiven() && !process.env.KVORUM_SEEDS;
   const runs = new Runs(suite);
 
   // Node's thread pool decompresses snapshots in real time, which no seed could replay.

@@ -1,4 +1,5 @@
 import { createPrng, varintSize } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { KeyValue } from "../gen/kv.ts";
 import { InternalRaftRequest } from "../gen/raft_internal.ts";
@@ -21,8 +22,7 @@ import { WireError, WireReader } from "./wire-reader.ts";
 import { WireWriter } from "./wire-writer.ts";
 import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`codec tests: KVORUM_SEED=${seed}`);
+const seed = testSeed();
 const prng = createPrng(seed);
 
 const INTERESTING = [

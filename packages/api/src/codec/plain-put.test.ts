@@ -1,11 +1,12 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { PutRequest } from "../gen/rpc.ts";
 import { plainPutBytes } from "./plain-put.ts";
 import { damaged } from "./testing/damage.ts";
 import { decodePutWrite } from "./writes.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
+const seed = testSeed();
 
 const encode = (request: Partial<PutRequest>): Buffer =>
   Buffer.from(PutRequest.encode(PutRequest.create(request)).finish());
@@ -46,7 +47,6 @@ test("leaves every other message to the decoder", () => {
 });
 
 test("never says of damaged bytes what the decoder does not say", () => {
-  console.log(`plain puts: KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const bytes = () => Buffer.alloc([1, 2, 9, 127, 128, 300][prng.below(6)]!, prng.below(256));
   const wrong: string[] = [];

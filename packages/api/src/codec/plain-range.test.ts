@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { RangeRequest } from "../gen/rpc.ts";
 import {
@@ -9,7 +10,7 @@ import {
 import { decodeRangeRequest } from "./requests.ts";
 import { damaged } from "./testing/damage.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
+const seed = testSeed();
 
 const encode = (request: Partial<RangeRequest>): Buffer =>
   Buffer.from(RangeRequest.encode(RangeRequest.create(request)).finish());
@@ -52,7 +53,6 @@ test("leaves every other message to the decoder", () => {
 });
 
 test("never says of damaged bytes what the decoder does not say", () => {
-  console.log(`plain ranges: KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const wrong: string[] = [];
   let found = 0;

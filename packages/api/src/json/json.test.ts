@@ -1,6 +1,6 @@
 import { fromBinary, toJsonString } from "@bufbuild/protobuf";
 import { createPrng } from "@kvorum/base";
-import { varint } from "@kvorum/base/testing";
+import { testSeed, varint } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import {
   etcdserverpb,
@@ -187,8 +187,7 @@ describe("messageToJson", () => {
   });
 
   it("says what protobuf-es says of random messages", () => {
-    const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-    console.log(`KVORUM_SEED=${seed}`);
+    const seed = testSeed();
     const prng = createPrng(seed);
     const ids = [0n, 1n, -1n, 2n ** 53n, -(2n ** 53n), 2n ** 63n - 1n, -(2n ** 63n)];
     const pick = <T>(values: readonly T[]) => values[Math.floor(prng.float() * values.length)]!;

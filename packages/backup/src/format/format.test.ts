@@ -1,5 +1,6 @@
 import { createDecipheriv, createHash, hkdfSync } from "node:crypto";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { BackupError } from "../backup-error.ts";
 import { listArchive } from "../read/catalog.ts";
@@ -9,8 +10,7 @@ import { seal, unseal } from "./envelope.ts";
 import { importKey, readKeyFile } from "./key.ts";
 import { parseName } from "./names.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`backup format tests: KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 const SECRET = Buffer.alloc(32, 0xfb);
 const CONTENT = { header: { a: 1 }, body: [Buffer.from("body")] };

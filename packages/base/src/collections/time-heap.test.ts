@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
 import { createPrng } from "../prng.ts";
+import { testSeed } from "../testing/index.ts";
 import { TimeHeap } from "./time-heap.ts";
 
 it("gives back items in order of time", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const heap = new TimeHeap<number>();
   const model: number[] = [];

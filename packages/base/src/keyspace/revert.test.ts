@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { createPrng } from "../prng.ts";
+import { testSeed } from "../testing/index.ts";
 import type { StoredKey } from "./read-keys.ts";
 import { Revert, type RevertStore } from "./revert.ts";
 
@@ -90,7 +91,7 @@ test("plans each kind of change, and skips keys whose lease is gone, also at the
   expect([store.revision, store.values()]).toEqual([4, { k1: 1, k2: 1, k3: 1 }]);
 });
 
-const seed = Number(process.env.KVORUM_SEED ?? 84);
+const seed = testSeed({ fixed: 84 });
 
 test(`resumed after any failure, it reverts all but concurrent changes (seed ${seed})`, async () => {
   const prng = createPrng(seed);

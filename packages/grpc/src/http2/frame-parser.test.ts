@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
-import { testSeed } from "../testing/harness.ts";
 import { frame } from "../testing/raw-client.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
 import { FrameParser } from "./frame-parser.ts";
@@ -24,7 +24,6 @@ function collect(): { parser: FrameParser; seen: string[] } {
 describe("FrameParser", () => {
   it("gives the same frames however the bytes are cut", () => {
     const seed = testSeed();
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     for (let round = 0; round < 50; round++) {
       const expected: string[] = [];

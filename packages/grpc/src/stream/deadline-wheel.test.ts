@@ -1,6 +1,7 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
-import { FakeClock, testSeed } from "../testing/harness.ts";
+import { FakeClock } from "../testing/harness.ts";
 import { type DeadlineEntry, DeadlineWheel } from "./deadline-wheel.ts";
 
 function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
@@ -10,7 +11,6 @@ function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
 describe("DeadlineWheel", () => {
   it("fires every entry once, never early, at most two slots late", () => {
     const seed = testSeed();
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     const clock = new FakeClock();
     const wheel = new DeadlineWheel(clock, 10);

@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
 import { StreamTable } from "./stream-table.ts";
 
 it("holds what a Map holds, through growing and shrinking", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const table = new StreamTable<{ readonly id: number }>();
   const model = new Map<number, { readonly id: number }>();

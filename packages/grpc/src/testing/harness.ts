@@ -173,9 +173,3 @@ export class FakeClock implements Clock {
     return { clear: () => this.#timers.delete(timer) };
   }
 }
-
-/** KVORUM_SEED, or a new seed; the caller prints it. */
-export function testSeed(): number {
-  const given = process.env.KVORUM_SEED;
-  return given === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(given);
-}

@@ -1,9 +1,9 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { RevisionSet } from "./revision-set.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`revision set: KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 test.each([undefined, 2 ** 18])("any revisions come back in order, in groups of %s", (mains) => {
   const prng = createPrng(seed);

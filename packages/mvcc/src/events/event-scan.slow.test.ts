@@ -1,5 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "../limits.ts";
 import { encodeRevisionKey } from "../record/revision-key.ts";
@@ -145,7 +146,7 @@ test("a scan is dropped when nobody asks for it, and when the store closes", asy
   expect(timers.size).toBe(0);
 });
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));
+const seed = testSeed();
 
 test(`readers at many places get all revisions, in order (KVORUM_SEED=${seed})`, async () => {
   const prng = createPrng(seed);

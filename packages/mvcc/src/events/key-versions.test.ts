@@ -1,9 +1,10 @@
 import { createPrng, utf8Text } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { openStore } from "../testing/open-store.ts";
 import { deleteOf, putOf } from "../testing/requests.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? 84);
+const seed = testSeed({ fixed: 84 });
 
 test(`pages of a key's versions match a model, also during compactions (seed ${seed})`, async () => {
   const prng = createPrng(seed);

@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { orderOfTexts } from "./key-order.ts";
 
@@ -22,8 +23,7 @@ test("keeps equal texts in their order", () => {
 });
 
 test("sorts random texts with long common prefixes", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const texts = Array.from({ length: 20_000 }, () => {
     let text = "/registry/";

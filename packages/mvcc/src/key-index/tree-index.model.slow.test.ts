@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { entriesOf } from "../testing/filled-index.ts";
 import { ModelKey } from "../testing/model-key.ts";
@@ -24,8 +25,7 @@ function expectSame(index: TreeIndex, [key, model]: [string, ModelKey], at: numb
 test.each([1, 2 ** 31 - 1e6, 2 ** 32 - 1e6, 2 ** 52])(
   "long revision lists from revision %d",
   (first) => {
-    const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-    console.log(`KVORUM_SEED=${seed}`);
+    const seed = testSeed();
     const prng = createPrng(seed);
     const index = new TreeIndex();
     const models = [..."abcdefghijklmnop"].map((key): [string, ModelKey] => [key, new ModelKey()]);

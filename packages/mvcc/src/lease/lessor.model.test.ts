@@ -1,4 +1,5 @@
 import { createPrng, type LeaseId } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
 import { ManualClock } from "../watch/testing/manual-clock.ts";
 import { Lessor } from "./lessor.ts";
@@ -208,8 +209,7 @@ class Run {
 }
 
 it("does what a plain model does", async () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const run = new Run(seed);
   await run.run(3_000);
   console.log(run.figures);

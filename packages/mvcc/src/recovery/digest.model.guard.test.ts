@@ -17,6 +17,7 @@ import {
   utf8,
 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { isSeedGiven, testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { BufferedBackend } from "../buffer/buffered-backend.ts";
 import { checkStore, SMALL_BUCKETS, verifiedView } from "../check/digest-check.ts";
@@ -36,9 +37,8 @@ import { scrubStore } from "./scrub-store.ts";
 const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 
 // KVORUM_SEED repeats a run, KVORUM_SEEDS makes more of each kind.
-const GIVEN_SEED = process.env.KVORUM_SEED;
 const RUNS = Number(process.env.KVORUM_SEEDS ?? 6);
-const FIRST_SEED = GIVEN_SEED === undefined ? Date.now() % 1_000_000 : Number(GIVEN_SEED);
+const FIRST_SEED = testSeed();
 const LIVES = 6;
 const PATH = "/checkpoint-db";
 
@@ -74,7 +74,7 @@ async function runSeeds(
     await run.all().catch((cause: unknown) => {
       throw new Error(`KVORUM_SEED=${seed}`, { cause });
     });
-    if (GIVEN_SEED !== undefined) return;
+    if (isSeedGiven()) return;
     if (hasReached(run)) reached++;
   }
 }

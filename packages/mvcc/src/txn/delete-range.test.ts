@@ -1,5 +1,6 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { unpacked } from "../events/packed-deletions.ts";
 import { type FakeLeases, type OpenedStore, openStore } from "../testing/open-store.ts";
@@ -16,8 +17,7 @@ let values: Map<string, string>;
 
 /** Keys put once, keys with several versions, deleted ones, put again ones, some with a lease. */
 beforeEach(async () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   opened = await openStore();
   opened.leases.grant(LEASE);

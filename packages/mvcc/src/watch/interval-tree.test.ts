@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
 import { type Interval, IntervalTree } from "./interval-tree.ts";
 
@@ -9,8 +10,7 @@ function holds({ key, end }: Interval, point: string): boolean {
 }
 
 it("finds the same intervals as a list does", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const tree = new IntervalTree<Interval>();
   const list: Interval[] = [];

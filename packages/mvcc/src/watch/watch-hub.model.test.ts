@@ -1,5 +1,6 @@
 import { type etcdserverpb, mvccpb } from "@kvorum/api";
 import { createPrng, type MainRevision, type Prng } from "@kvorum/base";
+import { testSeeds } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import type { StoreEvent } from "../types.ts";
 import { FakeOutput } from "./testing/fake-output.ts";
@@ -379,15 +380,11 @@ async function microtasks(): Promise<void> {
 }
 
 describe("the watch hub against a model", () => {
-  const seeds = process.env.KVORUM_SEED;
-  const first = seeds === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(seeds);
-  const runs = seeds === undefined ? 8 : 1;
-
-  for (let i = 0; i < runs; i++) {
-    it(`gives every watcher its events, once and in order (KVORUM_SEED=${first + i})`, async () => {
-      const run = new Run(first + i);
+  for (const seed of testSeeds(8)) {
+    it(`gives every watcher its events, once and in order (KVORUM_SEED=${seed})`, async () => {
+      const run = new Run(seed);
       await run.run();
-      console.log(`KVORUM_SEED=${first + i}`, run.figures);
+      console.log(`KVORUM_SEED=${seed}`, run.figures);
       expect(run.figures.events).toBeGreaterThan(100);
     });
   }

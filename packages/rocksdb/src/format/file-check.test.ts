@@ -2,14 +2,14 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { testSeed } from "@kvorum/base/testing";
 import * as fc from "fast-check";
 import { afterAll, describe, expect, test } from "vitest";
 import { loadLibrary } from "../library.ts";
 import { FileCheck } from "./file-check.ts";
 import { readIndex, readMetaIndex } from "./table-index.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 const built = fileURLToPath(new URL("../engine.ts", import.meta.url));
 const parent = fs.mkdtempSync(join(tmpdir(), "kvorum-file-check-"));

@@ -1,13 +1,13 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { testSeed } from "@kvorum/base/testing";
 import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { FAMILY_OF_REVISIONS, recordsIn } from "./blob-file.ts";
 import { type Scan, withPrefetch } from "./read-ahead.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 /** Where the last read of each file ended, and the bytes of all reads. */
 const seen = vi.hoisted(() => ({ upTo: new Map<string, number>(), bytes: 0 }));

@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import { BUCKETS, type Op } from "../../port/port.ts";
@@ -9,8 +10,7 @@ import { openConnection } from "./connection.ts";
 import { engine } from "./engine.ts";
 import { TestStore } from "./test-store.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 const random = createPrng(seed);
 const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-tables-"));
 afterAll(() => rmSync(parent, { recursive: true }));

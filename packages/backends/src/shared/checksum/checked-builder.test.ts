@@ -1,5 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
+import { testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import { PackedBatch } from "../scan/packed-batch.ts";
@@ -7,7 +8,7 @@ import { CheckedBuilder } from "./checked-builder.ts";
 import { CHECKSUM_BYTES, recordChecksum } from "./record-checksum.ts";
 import { ZeroExtension } from "./zero-extension.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? 1);
+const seed = testSeed({ fixed: 1 });
 const FILE = "/data/file";
 
 test("zeros behind a state are counted, not read", () => {

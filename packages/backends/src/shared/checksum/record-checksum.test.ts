@@ -1,5 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
+import { testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import {
@@ -10,7 +11,7 @@ import {
   writeSealed,
 } from "./record-checksum.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? 1);
+const seed = testSeed({ fixed: 1 });
 
 test("the checksum is CRC-32C over bucket id, key and value", () => {
   const prng = createPrng(seed);

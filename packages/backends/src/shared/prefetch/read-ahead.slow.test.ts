@@ -4,6 +4,7 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { prefetchRecords } from "../../engines/lmdb/format/prefetch-records.ts";
@@ -20,7 +21,7 @@ import {
 import { ColdReads } from "./cold-reads.ts";
 import { type PagedTree, type Purpose, pagesFrom, ReadAhead } from "./read-ahead.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 const parent = mkdtempSync(join(tmpdir(), "kvorum-ahead-"));
 afterAll(() => rmSync(parent, { recursive: true }));
 

@@ -1,11 +1,12 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import type { PackedRecords } from "../../port/packed-formats.ts";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../limits.ts";
 import { PackedBatch, PackedBuilder, packedOf } from "./packed-batch.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? 1);
+const seed = testSeed({ fixed: 1 });
 
 test("records come out as they went in, by views and by bounds", () => {
   const prng = createPrng(seed);

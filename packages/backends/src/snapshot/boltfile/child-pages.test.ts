@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { ChildPages } from "./child-pages.ts";
 import { FIRST_DATA_PAGE, PAGE_HEADER_BYTES } from "./format.ts";
@@ -10,7 +11,6 @@ import {
   memoryFile,
   type Records,
   sourceOf,
-  testSeed,
 } from "./test-support.ts";
 import { writeBoltFile } from "./write.ts";
 

@@ -5,13 +5,13 @@ import { dirname, join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { reserveUrl } from "@kvorum/base/testing";
+import { reserveUrl, testSeed } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { checkBoltFile } from "./check.ts";
 import { readBoltFile } from "./read.ts";
 import { snapshotStatus } from "./snapshot-status.ts";
 import { snapshotStream, snapshotStreamWithin } from "./snapshot-stream.ts";
-import { collectBytes, collectRecords, type Records, sourceOf, testSeed } from "./test-support.ts";
+import { collectBytes, collectRecords, type Records, sourceOf } from "./test-support.ts";
 
 const tools = findTools();
 if (tools === undefined) {

@@ -1,4 +1,5 @@
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { checkBoltFile } from "./check.ts";
 import { type RecordSizeClass, treePagesMax, worthwhileBound } from "./page-bound.ts";
@@ -9,7 +10,6 @@ import {
   collectRecords,
   memoryFile,
   sourceOf,
-  testSeed,
 } from "./test-support.ts";
 import { PageAllocator, TreePacker } from "./tree-packer.ts";
 import { writeBoltFile, writeBoltFileWithin } from "./write.ts";

@@ -86,10 +86,3 @@ function randomBytes(prng: Prng, size: number): Buffer {
   for (let i = 0; i < Math.min(size, 12); i++) bytes[i] = prng.below(256);
   return bytes;
 }
-
-/** The seed of a random test: KVORUM_SEED, or a new one, printed so that a failure can be rerun. */
-export function testSeed(): number {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));
-  console.log(`KVORUM_SEED=${seed}`);
-  return seed;
-}

@@ -1,4 +1,5 @@
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { BUCKETS } from "../../port/port.ts";
 import type { WriteBoltOptions } from "./build-pages.ts";
@@ -12,7 +13,6 @@ import {
   memoryFile,
   randomRecords,
   sourceOf,
-  testSeed,
 } from "./test-support.ts";
 import { verifySnapshotFile } from "./verify-snapshot.ts";
 import { writeBoltFile, writeBoltFileTo } from "./write.ts";

@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import type { SentFile } from "../../port/packed-formats.ts";
@@ -8,7 +9,7 @@ import { PAYLOAD_BYTES_MAX, PIECE_HEADER_BYTES } from "./format.ts";
 import { readPieces } from "./read-pieces.ts";
 import { endMark, writePieces } from "./write-pieces.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 
 function fileOf(name: string, content: Buffer): SentFile {
   const read = (into: Buffer, position: number) => content.copy(into, 0, position);

@@ -1,6 +1,6 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
-import { testSeed } from "../../testing/harness.ts";
 import { ErrorCode, Http2Error } from "../http2-error.ts";
 import { HpackDecoder } from "./decoder.ts";
 import { encodeFields, encodeInteger, type Field } from "./encoder.ts";
@@ -187,7 +187,6 @@ describe("HpackDecoder", () => {
 
   it("reads back what the encoder writes", () => {
     const seed = testSeed();
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     const text = (max: number): string =>
       String.fromCharCode(...Array.from({ length: prng.below(max) }, () => prng.below(256)));

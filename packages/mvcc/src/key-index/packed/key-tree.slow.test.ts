@@ -1,4 +1,5 @@
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { type KeyRange, KeyTree } from "./key-tree.ts";
 import { TreeFiller } from "./tree-filler.ts";
@@ -39,8 +40,7 @@ const KEYS: Record<string, (prng: Prng, step: number) => string> = {
 };
 
 test.each(Object.entries(KEYS))("holds what a Map holds, with keys %s", (_, keyOf) => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const first = [...new Set(Array.from({ length: 700 }, (_, i) => keyOf(prng, i)))].sort();
   const model = new Map(first.map((key, i) => [key, i]));

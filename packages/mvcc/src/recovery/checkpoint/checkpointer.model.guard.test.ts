@@ -8,6 +8,7 @@ import {
   type Prng,
   SimulatedClock,
 } from "@kvorum/base";
+import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { afterEach, expect, test, vi } from "vitest";
 import { BufferedBackend } from "../../buffer/buffered-backend.ts";
 import { checkedView } from "../../check/size-check.ts";
@@ -22,7 +23,7 @@ import { ArrivingIndex } from "./arriving-index.ts";
 import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-location.ts";
 import { limits } from "./limits.ts";
 
-const RUNS = Number(process.env.KVORUM_SEEDS ?? 30);
+const RUNS = 30;
 const LIVES = 6;
 const STEPS = 120;
 const MODES: readonly CrashMode[] = ["drop", "tear", "keep"];
@@ -46,18 +47,15 @@ afterEach(() => void vi.restoreAllMocks());
  * start it must equal one that read everything. KVORUM_SEED repeats a run, KVORUM_SEEDS makes more.
  */
 test("a start from a checkpoint equals one that reads the whole store", async () => {
-  const given = process.env.KVORUM_SEED;
-  const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
-  console.log(`KVORUM_SEED=${first}`);
   let used = 0;
-  for (let seed = first; seed < first + (given === undefined ? RUNS : 1); seed++) {
+  for (const seed of testSeeds(RUNS)) {
     try {
       used += await new Run(seed).all();
     } catch (error) {
       throw new Error(`KVORUM_SEED=${seed}`, { cause: error });
     }
   }
-  if (given === undefined) expect(used).toBeGreaterThan(0);
+  if (!isSeedGiven()) expect(used).toBeGreaterThan(0);
 });
 
 class Run {

@@ -1,4 +1,5 @@
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test, vi } from "vitest";
 import { RevisionSet } from "../../compaction/revision-set.ts";
 import { KeyLeaf } from "../../key-index/packed/key-leaf.ts";
@@ -32,8 +33,7 @@ function compact(index: TreeIndex, at: number): void {
 }
 
 test.each(Object.entries(KEYS))("an index comes back as it was, with keys %s", (_, keyOf) => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const index = new TreeIndex();
   let main = 1;

@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import type { StoreEvent, WatchSource } from "../../types.ts";
 import { responseKind, selects } from "../selector.ts";
@@ -6,7 +7,7 @@ import type { Selector } from "../watcher.ts";
 import { LoggedRevision } from "./event-log.ts";
 import { SliceReader } from "./slice-reader.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const KEYS = 4_000;
 const keyOf = (n: number) => `k${String(n).padStart(4, "0")}`;
 

@@ -1,6 +1,7 @@
 import type { Backend } from "@kvorum/backends";
 import { verifySnapshotFile } from "@kvorum/backends/boltfile";
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type ImportBoltOptions, importBolt } from "./import-bolt.ts";
 import { Importer } from "./importer.ts";
@@ -9,8 +10,7 @@ import { collect, dump, lastingEngine, openFilled, someOps, tree } from "./test-
 
 const PATH = "/snapshots/saved.snap";
 let fs: MemoryFileSystem;
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 beforeEach(async () => {
   fs = new MemoryFileSystem({ seed: 1 });

@@ -1,4 +1,5 @@
 import { type CrashMode, createPrng, type MemoryFileSystem, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import type { Entry, HardState } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
 import { BORROWED_BYTES_MIN } from "../limits.ts";
@@ -18,7 +19,7 @@ import { Wal } from "./wal.ts";
 const SYNC = { sync: true };
 /** More often with the power than without. */
 const ENDS: readonly CrashMode[] = ["drop", "tear", "tear", "tear", "keep"];
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(performance.now() * 1e6) % 2 ** 31);
+const seed = testSeed();
 
 /** What a run knows about its log: sent and acknowledged, with the tail cut where it is replaced. */
 class Model {
@@ -31,7 +32,6 @@ class Model {
 
 describe("the end of a process", () => {
   test(`loses nothing acknowledged and invents nothing (KVORUM_SEED=${seed})`, async () => {
-    console.log(`crash.test.ts: KVORUM_SEED=${seed}`);
     let tornTails = 0;
     for (let run = 0; run < 50; run++) {
       const prng = createPrng(seed + run);

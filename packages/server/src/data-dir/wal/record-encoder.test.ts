@@ -1,6 +1,7 @@
 import { WireReader } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
+import { testSeed } from "@kvorum/base/testing";
 import type { Entry } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
 import { decodeEntry } from "../decode-entry.ts";
@@ -16,7 +17,7 @@ import {
 } from "./records.ts";
 import { texts } from "./test-support.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? 20_260_101);
+const seed = testSeed({ fixed: 20_260_101 });
 
 function encoded(crc: number, fill: (encoder: RecordEncoder) => void): string {
   const encoder = new RecordEncoder(crc, Buffer.alloc(1024, 0xff));

@@ -1,11 +1,11 @@
 import { authpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { isValidPermission, RangePermissions } from "./range-permissions.ts";
 
 const { READ, WRITE, READWRITE } = authpb.Permission_Type;
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`range permissions: KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 function permission(
   key: string,

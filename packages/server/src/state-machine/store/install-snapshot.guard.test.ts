@@ -8,6 +8,7 @@ import {
   SimulatedClock,
   utf8,
 } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { type ConfState, type Entry, EntryType, type RawNode } from "@kvorum/raft";
 import { expect, test } from "vitest";
 import type { MemberOptions } from "../../boot/member-options.ts";
@@ -41,7 +42,7 @@ import { keyValueOf, recordsOf } from "./testing/records-of.ts";
  * belong together: either nothing of the snapshot is there, or all.
  */
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 32);
+const seed = testSeed();
 const CRASHES = 30;
 const INSTALL_MS_MAX = 180;
 const OLD_INDEX = 5;

@@ -10,6 +10,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { Op } from "../../../port/port.ts";
@@ -18,8 +19,7 @@ import { FIRST_KEY } from "../key-codec.ts";
 import { openStore } from "../open-store.ts";
 import { BLOCK_BYTES } from "./log-format.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 const random = createPrng(seed);
 const PAGE_BYTES = 4_096;
 const parent = mkdtempSync(join(tmpdir(), "kvorum-log-tail-"));

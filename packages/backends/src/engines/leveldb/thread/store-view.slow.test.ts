@@ -12,6 +12,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
 import { ClassicLevel } from "classic-level";
 import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -24,8 +25,7 @@ import { type LeveldbStore, openStore } from "../open-store.ts";
 import { holdFiles } from "../recovery/held-files.ts";
 import { StoreView } from "./store-view.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 const random = createPrng(seed);
 /** Values are parts of it. */
 const material = noise(60_000, seed);

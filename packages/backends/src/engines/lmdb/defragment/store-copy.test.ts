@@ -2,6 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import { BUCKETS, type Op } from "../../../port/port.ts";
@@ -12,7 +13,7 @@ import { verifyDataFile } from "../format/test-verify.ts";
 import { LMDB_COPY_STEP_BYTES } from "../limits.ts";
 import { StoreCopy } from "./store-copy.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 const directory = mkdtempSync(join(tmpdir(), "kvorum-store-copy-"));
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
@@ -41,7 +42,6 @@ function open(name: string): Environment {
 }
 
 test("a copy made in steps between commits holds what the store holds", async () => {
-  console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const source = open("source.mdb");
   for (let i = 0; i < 4; i++) write(source, randomOps(prng, 400));

@@ -2,6 +2,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import type { Op } from "../../../port/port.ts";
@@ -19,7 +20,7 @@ import { leafRuns } from "./leaf-runs.ts";
 import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.ts";
 import { verifyRoots, verifyTables } from "./verify.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-runs-"));
 afterAll(() => rmSync(parent, { recursive: true }));
 

@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { bytesToLatin1, createPrng, latin1ToBytes } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { BackendError, type Op } from "../../../port/port.ts";
@@ -11,7 +12,7 @@ import { FileView } from "./file-view.ts";
 import { KIND, LEAF } from "./page-format.ts";
 import { verifyDataFile } from "./test-verify.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
 const directory = join(parent, "whole");
 const file = join(directory, "data.000001.mdb");
@@ -162,7 +163,6 @@ test.each([undefined, revisionKey(9_000, 0)])(
 );
 
 test("a store with a changed bit tells of it or is right, and never ends the process", async () => {
-  console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const bytes = readFileSync(file);
   let reported = 0;

@@ -2,6 +2,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
@@ -13,7 +14,7 @@ import { prefetchVacuum } from "./prefetch-vacuum.ts";
 import { fetchValues } from "./prefetch-values.ts";
 import { WalFrames } from "./wal-frames.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-ahead-"));
 const stores: TestStore[] = [];
 afterAll(() => {

@@ -2,14 +2,14 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import { BackendError } from "../../../port/port.ts";
 import { loadSqlite } from "../library.ts";
 import { type Records, recordsOf, TestStore } from "../test-store.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 const random = createPrng(seed);
 /** Keys and values are parts of it. */
 const material = noise(300_000, seed);

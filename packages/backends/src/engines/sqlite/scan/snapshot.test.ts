@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
 import type { FileView } from "../format/file-view.ts";
 import { type Records, recordsOf, TestStore } from "../test-store.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 const random = createPrng(seed);
 const material = noise(100_000, seed);
 const parent = mkdtempSync(join(tmpdir(), "kvorum-snapshot-"));

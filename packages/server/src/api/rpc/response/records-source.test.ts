@@ -3,13 +3,13 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { isLongerThan, RecordsSource } from "./records-source.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
+const seed = testSeed();
 
 test("pieces of any size make the list that a response holds", () => {
-  console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   for (let round = 0; round < 200; round++) {
     const records = Array.from({ length: 1 + prng.below(20) }, () =>

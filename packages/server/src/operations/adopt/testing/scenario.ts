@@ -3,6 +3,7 @@
 import { mvccpb } from "@kvorum/api";
 import type { Engine, Op } from "@kvorum/backends";
 import { createPrng, type FileSystem, type Prng, syncNames, utf8 } from "@kvorum/base";
+import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { ConfChangeType, type Entry, EntryType } from "@kvorum/raft";
 import { openDataDir } from "../../../data-dir/data-dir.ts";
@@ -318,7 +319,5 @@ export class Scenario {
 
 /** `KVORUM_SEEDS` seeds from `KVORUM_SEED` on; a lone `KVORUM_SEED` is one. */
 export function seedsToRun(byDefault: readonly number[]): readonly number[] {
-  const { KVORUM_SEED, KVORUM_SEEDS } = process.env;
-  if (KVORUM_SEED === undefined && KVORUM_SEEDS === undefined) return byDefault;
-  return Array.from({ length: Number(KVORUM_SEEDS ?? 1) }, (_, i) => Number(KVORUM_SEED ?? 1) + i);
+  return isSeedGiven() || process.env.KVORUM_SEEDS ? testSeeds(1, { fixed: 1 }) : byDefault;
 }

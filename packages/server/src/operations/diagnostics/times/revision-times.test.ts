@@ -1,4 +1,5 @@
 import { createPrng, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import type { ReadOwner } from "../../../replication/consensus/read-index.ts";
 import { RevisionTimes } from "./revision-times.ts";
@@ -215,7 +216,7 @@ describe("RevisionTimes", () => {
     expect(rig.at(rig.written[10]!)).toBe("too-old");
   });
 
-  const seed = Number(process.env.KVORUM_SEED ?? 84);
+  const seed = testSeed({ fixed: 84 });
   test(`is never wrong, whatever happens (seed ${seed})`, async () => {
     const prng = createPrng(seed);
     const rig = await new Rig().start({ spansMax: 200 });

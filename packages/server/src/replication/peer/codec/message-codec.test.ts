@@ -1,9 +1,10 @@
 import { raftpb, WireError, WireReader } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { entryBytes, type Message, MessageType } from "@kvorum/raft";
 import { describe, expect, it } from "vitest";
 import { decodeEntry } from "../../../data-dir/decode-entry.ts";
-import { messageOf, randomEntry, randomMessage, takeSeed } from "../testing/messages.ts";
+import { messageOf, randomEntry, randomMessage } from "../testing/messages.ts";
 import { decodeMessage, encodeEntry, messageToBytes } from "./message-codec.ts";
 
 const MESSAGES = 500;
@@ -29,7 +30,7 @@ function plain(message: object): unknown {
 
 describe("a message", () => {
   it("is read alike by the generated decoder, and read alike from its encoder", () => {
-    const prng = createPrng(takeSeed());
+    const prng = createPrng(testSeed());
     for (let i = 0; i < MESSAGES; i++) {
       const message = randomMessage(prng);
       const bytes = messageToBytes(message);
@@ -86,7 +87,7 @@ describe("a message", () => {
   });
 
   it("damaged anywhere is read or refused, and nothing else", () => {
-    const prng = createPrng(takeSeed());
+    const prng = createPrng(testSeed());
     for (let i = 0; i < MESSAGES; i++) {
       const bytes = damage(messageToBytes(randomMessage(prng)), prng);
       try {
@@ -104,7 +105,7 @@ describe("a message", () => {
 
 describe("an entry", () => {
   it("is read alike by the generated decoder", () => {
-    const prng = createPrng(takeSeed());
+    const prng = createPrng(testSeed());
     for (let i = 0; i < MESSAGES; i++) {
       const entry = randomEntry(prng);
       const bytes = Buffer.alloc(entryBytes(entry));

@@ -1,7 +1,8 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { type Message, MessageType } from "@kvorum/raft";
 import { describe, expect, it } from "vitest";
-import { appendOf, messageOf, randomMessage, takeSeed } from "../testing/messages.ts";
+import { appendOf, messageOf, randomMessage } from "../testing/messages.ts";
 import { createStreamDecoder, createStreamEncoder } from "./create-stream-codec.ts";
 import { EntriesEncoder } from "./entries-encoder.ts";
 import type { StreamKind } from "./stream-codec.ts";
@@ -137,7 +138,7 @@ describe("the message stream", () => {
 
 describe.each(["msgapp", "message"] as const)("stream %s", (kind) => {
   it("arrives the same however it is cut", () => {
-    const prng = createPrng(takeSeed());
+    const prng = createPrng(testSeed());
     for (let round = 0; round < 100; round++) {
       const messages = randomMessages(kind, prng);
       const bytes = encodeAll(kind, messages);

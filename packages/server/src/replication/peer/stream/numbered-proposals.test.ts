@@ -1,10 +1,11 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { type Message, MessageType } from "@kvorum/raft";
 import { expect, onTestFinished, test } from "vitest";
 import { messageToBytes } from "../codec/message-codec.ts";
 import { requestHeaders } from "../http/peer-headers.ts";
 import { peerLimits } from "../limits.ts";
-import { messageOf, takeSeed } from "../testing/messages.ts";
+import { messageOf } from "../testing/messages.ts";
 import { areConnected, TEST_CLUSTER_ID, TestCluster } from "../testing/test-cluster.ts";
 import { NumberedProposals, ProposalReceipts } from "./numbered-proposals.ts";
 
@@ -28,7 +29,7 @@ function connect(receipts = new ProposalReceipts(), receipt = receipts.receipt) 
 }
 
 test("each proposal is admitted once, whatever is lost, late or repeated", () => {
-  const prng = createPrng(takeSeed());
+  const prng = createPrng(testSeed());
   const { sender, receipts, settled } = connect();
   const texts = Array.from({ length: 2_000 }, (_, i) => `${i}`);
   const dials = [receipts.receipt];

@@ -34,13 +34,6 @@ export function appendOf(
   return messageOf({ type: MessageType.App, logTerm: fields.term, commit: 1, ...fields, entries });
 }
 
-/** Seed of a random test: KVORUM_SEED, or a new one, which is printed. */
-export function takeSeed(): number {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));
-  console.log(`KVORUM_SEED=${seed}`);
-  return seed;
-}
-
 /** Any message, with numbers of any size and every field now and then. */
 export function randomMessage(prng: Prng): Message {
   const count = prng.below(4) === 0 ? prng.below(20) : 0;
