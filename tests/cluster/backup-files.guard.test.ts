@@ -1,10 +1,8 @@
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { test } from "vitest";
 import { destroyAndRestore } from "../support/backup-drill.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
-
-afterAll(removeScratch);
 
 test("a destroyed cluster is restored from files", { timeout: 600_000 }, async () => {
   const directory = join(scratchDirectory("backup"), "archive");

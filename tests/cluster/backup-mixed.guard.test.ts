@@ -1,14 +1,12 @@
-import { afterAll, expect, onTestFinished } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, onTestFinished } from "vitest";
 import { asRoot, enableAuth } from "../support/backup.ts";
 import { archived, Load, programsWith, restoredState } from "../support/backup-drill.ts";
 import { idOf, TestCluster } from "../support/cluster.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { findEtcd } from "../support/processes.ts";
 import { maintenance } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
-
-afterAll(removeScratch);
 
 testUnless(whyNotMixed())("a follower uploads while etcd leads, in the same timeline", async () => {
   const url = `file://${scratchDirectory("backup")}`;

@@ -1,15 +1,14 @@
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, onTestFinished, vi } from "vitest";
 import { destroyAndRestore } from "../support/backup-drill.ts";
 import { S3_ENV, startS3, whyNoS3 } from "../support/s3-server.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 afterAll(() => {
   vi.unstubAllEnvs();
-  removeScratch();
 });
 
 testUnless(whyNoS3())("a destroyed cluster is restored from S3", { timeout: 600_000 }, async () => {

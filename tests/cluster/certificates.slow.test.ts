@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
@@ -17,7 +17,7 @@ import { RecordedLoad, sleep } from "../support/cluster-load.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { checkLinearizability } from "../support/linearizability.ts";
-import { findEtcd, scratchDirectory } from "../support/processes.ts";
+import { findEtcd } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** Clusters of real processes whose certificates change, expire, or are their own. */

@@ -1,9 +1,9 @@
 // `kvorumctl check cluster` and `member remove NAME`, against real members.
 import { fileURLToPath } from "node:url";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import {
   type ClusterOptions,
   eventually,
@@ -22,7 +22,6 @@ import { isBefore37 } from "../support/etcd-release.ts";
 import { ctlAt } from "../support/on-call.ts";
 import { findEtcd, startKvorum } from "../support/processes.ts";
 import { maintenance } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 const WAIT = "--wait=90s";
@@ -32,8 +31,6 @@ const ANY_CHANGE = "--strict-reconfig-check=false";
 const LMDB = kvorumOn("lmdb");
 const ETCD: Program = { kind: "etcd", path: findEtcd()! };
 const noEtcd = findEtcd() === undefined || isBefore37() ? "there is no etcd 3.7" : undefined;
-
-afterAll(removeScratch);
 
 async function start(options: ClusterOptions): Promise<TestCluster> {
   const cluster = await TestCluster.start(options);

@@ -1,5 +1,6 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -8,7 +9,7 @@ import { backupJson, backupMetrics } from "../support/backup.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { etcdOf } from "../support/etcd-adoption.ts";
-import { scratchDirectory, startEtcd } from "../support/processes.ts";
+import { startEtcd } from "../support/processes.ts";
 import { kv, put, Rpc, range } from "../support/rpc.ts";
 
 /** --force-new-cluster raises the revision once, and a forgotten flag splits no cluster. */

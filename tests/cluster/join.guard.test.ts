@@ -1,18 +1,16 @@
 import { cpSync } from "node:fs";
 import { etcdserverpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import type { EmbeddedServer } from "@kvorum/server";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { makeCertificates, whyNoCertificates } from "../support/cluster-certificates.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, maintenance, put } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** --join over real connections. tests/sim/cluster-join.guard.test.ts has the kills and partitions. */
-
-afterAll(removeScratch);
 
 const { memberList } = etcdserverpb.ClusterDefinition.methods;
 /** Saves the five seconds that each further voter would wait. */

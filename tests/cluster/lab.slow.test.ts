@@ -1,9 +1,11 @@
 // Only sampled, since the test of power losses restores a snapshot on each engine.
+
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
@@ -13,7 +15,7 @@ import {
   tlsArgs,
   whyNoCertificates,
 } from "../support/cluster-certificates.ts";
-import { findOnPath, scratchDirectory } from "../support/processes.ts";
+import { findOnPath } from "../support/processes.ts";
 import { kv, put } from "../support/rpc.ts";
 import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";

@@ -1,8 +1,8 @@
 // Only sampled, since alert-rules.guard.test.ts tests the rules, and the backup here only feeds them.
 // The packaged rules and dashboard, in a real Prometheus that scrapes two clusters as one job.
 import { join } from "node:path";
-import { reservePort } from "@kvorum/base/testing";
-import { afterAll, expect, onTestFinished } from "vitest";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { expect, onTestFinished } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
 import { ctlAt } from "../support/on-call.ts";
 import {
@@ -14,14 +14,11 @@ import {
   whyNoPrometheus,
 } from "../support/prometheus.ts";
 import { maintenance } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 const PATIENT = { timeout: 90_000, interval: 500 };
 /** Its metric is absent until a repair, so only alert-rules.guard.test.ts has series for it. */
 const NEEDS_REPAIR = "KvorumStoreRepaired";
-
-afterAll(removeScratch);
 
 async function start(engines: readonly string[], args: readonly string[]): Promise<TestCluster> {
   const cluster = await TestCluster.create({ programs: engines.map(kvorumOn) });

@@ -1,10 +1,7 @@
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
-import { removeScratch } from "../support/scratch.ts";
 
 /** A member without a client URL has run like any other, and must not vote again once emptied. */
-
-afterAll(removeScratch);
 
 async function threeThatHaveRun() {
   const cluster = await EmbeddedCluster.reserve(3);

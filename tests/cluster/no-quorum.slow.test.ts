@@ -1,10 +1,11 @@
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { kv, lease, lock, maintenance, put, range } from "../support/rpc.ts";
 
 /** What the members that are left can do. */

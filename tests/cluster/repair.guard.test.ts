@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -14,7 +15,7 @@ import {
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { diskEngines } from "../support/engines.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
-import { findEtcd, scratchDirectory } from "../support/processes.ts";
+import { findEtcd } from "../support/processes.ts";
 import { kv, put, range } from "../support/rpc.ts";
 import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";

@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -9,7 +10,6 @@ import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { ADOPT, etcdOf } from "../support/etcd-adoption.ts";
-import { scratchDirectory } from "../support/processes.ts";
 import { kv, put, range } from "../support/rpc.ts";
 
 /** Real members that meet data of another history, or write other data than their peers. */

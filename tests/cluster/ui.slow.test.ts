@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { request } from "node:https";
 import { text } from "node:stream/consumers";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { addUsers } from "../support/cluster-auth.ts";
@@ -11,7 +12,6 @@ import {
   tlsArgs,
   whyNoCertificates,
 } from "../support/cluster-certificates.ts";
-import { scratchDirectory } from "../support/processes.ts";
 import { ROOT_PASSWORD } from "../support/random-auth-ops.ts";
 import { auth } from "../support/rpc.ts";
 import { enterConsole } from "../support/served-console.ts";

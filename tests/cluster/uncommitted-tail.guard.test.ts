@@ -1,11 +1,12 @@
 import { cpSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { backupJson, backupMetrics } from "../support/backup.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { kv, put } from "../support/rpc.ts";
 
 /** What becomes of the writes of a member that is left alone. */

@@ -1,9 +1,10 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { ADOPT, convertToEtcd, etcdOf, fingerprintOf } from "../support/etcd-adoption.ts";
-import { scratchDirectory, startEtcd, startKvorum } from "../support/processes.ts";
+import { startEtcd, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** Adoption keeps etcd's database wherever its operator has put it. */

@@ -3,6 +3,7 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { eventually } from "../support/cluster.ts";
@@ -20,7 +21,6 @@ import {
   findRestorer,
   launchKvorum,
   type ServerProcess,
-  scratchDirectory,
   startEtcd,
   startKvorum,
 } from "../support/processes.ts";

@@ -8,10 +8,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { scratchDirectory } from "../support/scratch.ts";
 
 async function start(flags: Record<string, string | number | boolean> = {}) {
   const directory = scratchDirectory("audit");

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
@@ -18,7 +19,6 @@ import {
   findEtcd,
   findOnPath,
   findRestorer,
-  scratchDirectory,
   startEtcd,
   startKvorum,
 } from "../support/processes.ts";

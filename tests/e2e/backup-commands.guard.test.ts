@@ -6,16 +6,14 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { shellWord } from "@kvorum/base";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, onTestFinished, test } from "vitest";
 import { backupVerb } from "../support/backup.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** What `kvorumutl backup` does before it reads an archive, and when it is ended. */
 
 const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
-
-afterAll(removeScratch);
 
 test.each([
   ["list file://@/gone", "the directory @/gone does not exist"],

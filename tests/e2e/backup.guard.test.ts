@@ -15,20 +15,18 @@ import { fileURLToPath } from "node:url";
 import { etcdserverpb } from "@kvorum/api";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { entriesOf } from "../../packages/backup/src/format/entries.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
 import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
 import { auth, kv, maintenance, put, Rpc } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /** One member with --backup-url, and the verbs of `kvorumutl backup` as an operator meets them. */
 
 const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
-
-afterAll(removeScratch);
 
 test.each([
   [["--backup-url", "/var/backups"], "use file:///var/backups"],

@@ -1,9 +1,9 @@
 import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { sampleOf } from "../support/sample.ts";
-import { scratchDirectory } from "../support/scratch.ts";
 
 /** The whole command, from the package. RocksDB's own test runs the same checks of the port. */
 

@@ -1,14 +1,11 @@
 import { Server } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { type EmbedOptions, startEmbedded } from "@kvorum/server";
-import { afterAll, expect, onTestFinished, test, vi } from "vitest";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
 
 /** The handle of an embedded member, and what is particular to its client. */
-
-afterAll(removeScratch);
 
 const start = (options: EmbedOptions = {}) =>
   startEmbedded({ backend: "memory", listenClientUrl: false, ...options });

@@ -3,20 +3,17 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { findOnPath } from "../support/processes.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** The client behind a real nginx, behind a link that fails, and before its server is there. */
 
 const nginx = findOnPath("nginx");
 const nginxTest = testUnless(nginx === undefined ? "no nginx on PATH" : undefined);
-
-afterAll(removeScratch);
 
 /** An nginx with its default limits, and a client of it. */
 async function behindNginx(upstream: string, directives = "") {

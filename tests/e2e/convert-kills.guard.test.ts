@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
@@ -13,7 +13,6 @@ import { owned } from "../support/children.ts";
 import { diskEngines } from "../support/engines.ts";
 import { LoopDisk } from "../support/loop-disk.ts";
 import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
-import { scratchDirectory } from "../support/processes.ts";
 
 /** Conversions between real engines that are cut off. KVORUM_CONVERT_ROUNDS=100 runs more of them. */
 

@@ -2,16 +2,12 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { ADOPT, convertToEtcd, etcdOf, utl } from "../support/etcd-adoption.ts";
-import {
-  type ServerProcess,
-  scratchDirectory,
-  startEtcd,
-  startKvorum,
-} from "../support/processes.ts";
+import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
 import { sampleOf, sampleSize } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 

@@ -6,12 +6,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { loadEngine } from "@kvorum/backends";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { diskEngines } from "../support/engines.ts";
-import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { launchKvorum, startKvorum } from "../support/processes.ts";
 
 /** The engine is a flag, also for a directory that has data. */
 

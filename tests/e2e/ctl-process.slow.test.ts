@@ -4,8 +4,9 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** kvorumctl and kvorumutl in scripts: their input, their output and their exit status. */

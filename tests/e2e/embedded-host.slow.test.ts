@@ -3,11 +3,10 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { reserveUrl } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
-import { scratchDirectory } from "../support/processes.ts";
 
 /** What the program around an embedded member does must not reach the member. */
 

@@ -1,7 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { launchKvorum, startKvorum } from "../support/processes.ts";
 
 /** What a member shows of an engine module: its bugs, but not its secrets. */
 

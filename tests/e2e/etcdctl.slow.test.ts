@@ -1,15 +1,16 @@
 // Only sampled, since etcdutl.guard.test.ts has etcd restore a snapshot.
+
 import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import {
   findEtcd,
   findOnPath,
   findRestorer,
   type ServerProcess,
-  scratchDirectory,
   startEtcd,
   startKvorum,
 } from "../support/processes.ts";

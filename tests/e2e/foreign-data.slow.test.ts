@@ -1,12 +1,12 @@
 import { spawnSync } from "node:child_process";
 import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import {
   findEtcd,
   launchKvorum,
   type ServerProcess,
-  scratchDirectory,
   startEtcd,
   startKvorum,
 } from "../support/processes.ts";

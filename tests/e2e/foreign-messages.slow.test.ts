@@ -1,8 +1,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { intoThreads } from "@kvorum/base/testing";
+import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { auth, maintenance, Rpc } from "../support/rpc.ts";
 
 /** Under `node --watch` Node posts on the port of each worker thread, beside the thread's own script. */

@@ -2,12 +2,12 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import {
   findEtcd,
   findOnPath,
   type ServerProcess,
-  scratchDirectory,
   startEtcd,
   startKvorum,
 } from "../support/processes.ts";

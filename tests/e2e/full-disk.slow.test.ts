@@ -3,10 +3,11 @@ import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync, statfsSync 
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect } from "vitest";
 import { KillLoad } from "../support/kill-load.ts";
 import { type FileSystemName, LoopDisk, usableFileSystems } from "../support/loop-disk.ts";
-import { launchKvorum, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { launchKvorum, startKvorum } from "../support/processes.ts";
 import { kv, put, Rpc } from "../support/rpc.ts";
 import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";

@@ -2,8 +2,9 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { deleteRange, kv, lease, put, Rpc, range } from "../support/rpc.ts";
 
 const run = (tool: string, args: readonly string[]) =>

@@ -4,9 +4,10 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { type ServerProcess, scratchDirectory, startKvorum } from "../support/processes.ts";
+import { type ServerProcess, startKvorum } from "../support/processes.ts";
 
 /** `kvorumctl lock NAME COMMAND` ends its command when it can't hold the lock any more. */
 

@@ -1,9 +1,9 @@
 import { execFile, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 
 const script = new URL("../../scripts/one-at-a-time.mjs", import.meta.url).href;
 const BUILD = `
@@ -17,8 +17,7 @@ const BUILD = `
   });`;
 
 test("builds in one checkout take turns, also after one that was killed", async () => {
-  const cwd = mkdtempSync(join(tmpdir(), "kvorum-builds-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const cwd = scratchDirectory("builds");
   mkdirSync(join(cwd, "claims"));
   writeFileSync(join(cwd, "claims", String(spawnSync("true").pid)), "");
   const args = ["--input-type=module", "-e", BUILD];

@@ -4,12 +4,13 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { createPrng } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { promoted } from "../support/cluster-faults.ts";
 import { diskEngines } from "../support/engines.ts";
 import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
 import { sampleOf } from "../support/sample.ts";
 

@@ -3,14 +3,9 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
-import {
-  findOnPath,
-  launchKvorum,
-  type ServerProcess,
-  scratchDirectory,
-  startKvorum,
-} from "../support/processes.ts";
+import { findOnPath, launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 

@@ -1,8 +1,9 @@
 import { rmSync } from "node:fs";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect, test } from "vitest";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 
 test("a member whose data directory is removed ends, and acknowledges no more", async () => {
   // An engine that has files may notice it first, and say so in its own words.

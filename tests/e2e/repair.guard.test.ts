@@ -12,6 +12,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { BackendError, type Engine, loadEngine } from "@kvorum/backends";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client, compare, op } from "@kvorum/client";
 import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -20,7 +21,6 @@ import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/sr
 import { backupMetrics } from "../support/backup.ts";
 import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
-import { scratchDirectory } from "../support/processes.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** The repair of a sole member: by its start, and by `kvorumutl repair`. */

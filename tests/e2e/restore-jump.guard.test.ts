@@ -1,20 +1,18 @@
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
 import { clusterId as clusterIdOf } from "../../packages/server/src/shared/cluster/ids.ts";
 import { backupMetrics } from "../support/backup.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /** A restore raises the revision beyond what any client has seen, unless its flags say otherwise. */
 
 const BUMP = 1_000_000_000;
 const newPath = () => join(scratchDirectory("bump"), "new");
-
-afterAll(removeScratch);
 
 async function served<Result>(
   dataDir: string,

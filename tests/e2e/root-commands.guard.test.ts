@@ -3,12 +3,12 @@ import { once } from "node:events";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
 import { owned } from "../support/children.ts";
 import { diskEngines } from "../support/engines.ts";
 import { utl } from "../support/etcd-adoption.ts";
-import { scratchDirectory } from "../support/processes.ts";
 import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 

@@ -1,6 +1,7 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { openTarget, type S3Options } from "@kvorum/backup";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { namesIn, testTarget } from "../../packages/backup/src/target/test-contract.ts";
 import {
@@ -8,7 +9,6 @@ import {
   makeCertificates,
   whyNoCertificates,
 } from "../support/cluster-certificates.ts";
-import { scratchDirectory } from "../support/processes.ts";
 import { S3_ENV, type S3Server, startS3, whyNoS3 } from "../support/s3-server.ts";
 
 const BYTES = Buffer.from("bytes");

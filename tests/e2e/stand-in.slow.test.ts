@@ -1,14 +1,16 @@
 // Only sampled, since it tests the commands under etcd's names.
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { findV2Etcd, isBefore37 } from "../support/etcd-release.ts";
-import { findEtcd, findRestorer, scratchDirectory, startEtcd } from "../support/processes.ts";
+import { findEtcd, findRestorer, startEtcd } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** What scripts written for etcd call: the name `etcd`, `etcdutl hashkv`, the verbs of 3.5. */

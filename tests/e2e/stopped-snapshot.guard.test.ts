@@ -11,10 +11,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, test } from "vitest";
 import { type RunOptions, run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { kv, lease, put, Rpc, range } from "../support/rpc.ts";
 
 /** `kvorumutl snapshot save`: the data of a member that does not run. */

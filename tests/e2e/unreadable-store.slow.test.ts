@@ -1,10 +1,10 @@
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client, compare, op } from "@kvorum/client";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.ts";
-import { scratchDirectory } from "../support/processes.ts";
 
 /**
  * A member whose records can't be read any more, in a process that goes on after its fault. An error

@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
 import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
@@ -17,7 +18,7 @@ import { recordingLogger } from "../../packages/server/src/shared/observe/testin
 import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { etcdOf } from "../support/etcd-adoption.ts";
-import { launchServer, scratchDirectory } from "../support/processes.ts";
+import { launchServer } from "../support/processes.ts";
 
 /**
  * Seeded scenarios with leader changes, overwritten tails, received snapshots and

@@ -3,11 +3,12 @@ import { randomBytes } from "node:crypto";
 import { readdirSync, readFileSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import type { DataDir } from "../../packages/server/src/data-dir/data-dir.ts";
 import { saveReceivedDatabase } from "../../packages/server/src/state-machine/store/install-snapshot.ts";
 import { LoopDisk, usableFileSystems } from "../support/loop-disk.ts";
-import { scratchDirectory, startKvorum } from "../support/processes.ts";
+import { startKvorum } from "../support/processes.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 

@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 import { openTarget } from "@kvorum/backup";
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { readMetrics } from "@kvorum/client/relay";
 import { MessageType } from "@kvorum/raft";
@@ -24,7 +24,6 @@ import { messageOf as raftMessage } from "../../packages/server/src/replication/
 import { TestCluster } from "../../packages/server/src/replication/peer/testing/test-cluster.ts";
 import { openEtcdKv } from "../../packages/server/src/shared/discovery/discovery-kv.ts";
 import { testAuthority, tlsFile } from "../../packages/server/src/shared/tls/testing/test-tls.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 
 /**
  * Every outgoing connection, behind a relay that accepts and says nothing, as a load balancer does
@@ -37,7 +36,7 @@ const PATIENCE_MS = 100_000;
 const HOUR_MS = 3_600_000;
 
 const cluster = new TestCluster();
-const cleanups: (() => unknown)[] = [() => cluster.stop(), removeScratch];
+const cleanups: (() => unknown)[] = [() => cluster.stop()];
 
 /** @returns the server's address, and the sockets that it has accepted */
 async function listen(server: Server) {

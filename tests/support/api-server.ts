@@ -6,10 +6,11 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { owned } from "./children.ts";
 import { eventually } from "./cluster.ts";
 import { lastingPort } from "./cluster-ports.ts";
-import { findOnPath, scratchDirectory } from "./processes.ts";
+import { findOnPath } from "./processes.ts";
 
 /** A real kube-apiserver on loopback, and its administrator's requests. */
 export interface ApiServer {

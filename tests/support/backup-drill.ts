@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { createPrng, type Prng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import {
   asRoot,
@@ -21,7 +21,6 @@ import { findEtcd, findRestorer, startEtcd, startKvorum } from "./processes.ts";
 import { auth, deleteRange, kv, lease, put, Rpc } from "./rpc.ts";
 import { S3_ENV } from "./s3-server.ts";
 import { sampleSize } from "./sample.ts";
-import { scratchDirectory } from "./scratch.ts";
 
 /** A cluster under load and faults is destroyed, and restored to revisions at which it was read. */
 

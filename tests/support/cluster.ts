@@ -1,10 +1,10 @@
 import { join } from "node:path";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { ClusterMember, type Program } from "./cluster-member.ts";
 import type { PeerNetwork } from "./cluster-network.ts";
 import { lastingPort } from "./cluster-ports.ts";
-import { scratchDirectory } from "./processes.ts";
 import { kv, maintenance, range } from "./rpc.ts";
 
 /** Clusters of real processes on loopback ports, ended by their own handles. */

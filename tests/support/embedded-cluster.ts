@@ -1,9 +1,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { onTestFinished } from "vitest";
-import { scratchDirectory } from "./scratch.ts";
 
 /** Members in the test's process, without client listeners. They are stopped when the test ends. */
 export class EmbeddedCluster {

@@ -1,6 +1,6 @@
+import { removeScratch } from "@kvorum/base/testing";
 import { afterAll, vi } from "vitest";
 import { endChildren } from "./children.ts";
-import { removeScratch } from "./scratch.ts";
 
 // A suite whose `beforeAll` fails has no handle of what it had started until then.
 afterAll(async () => {

@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { KillLoad } from "./kill-load.ts";
 import { PowerDisk, powerFileSystems } from "./power-disk.ts";
-import { type LaunchedServer, launchKvorum, scratchDirectory } from "./processes.ts";
+import { type LaunchedServer, launchKvorum } from "./processes.ts";
 import { kv, maintenance, Rpc } from "./rpc.ts";
 import { type CheckedStore, checkStore } from "./store-check.ts";
 import { WriteLedger } from "./write-ledger.ts";

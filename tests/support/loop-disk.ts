@@ -1,5 +1,5 @@
+import { scratchDirectory } from "@kvorum/base/testing";
 import { FILE_SYSTEMS, type FileSystemName, LoopDisk } from "@kvorum/conformance";
-import { scratchDirectory } from "./processes.ts";
 
 export { type FileSystemName, LoopDisk };
 

@@ -4,9 +4,10 @@ import { chownSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { owned } from "./children.ts";
 import { lastingPort } from "./cluster-ports.ts";
-import { findOnPath, scratchDirectory } from "./processes.ts";
+import { findOnPath } from "./processes.ts";
 
 /** A real Patroni with its PostgreSQL, on loopback. */
 export interface Patroni {

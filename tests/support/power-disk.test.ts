@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import type { FileSystemName } from "./loop-disk.ts";
 import { PowerDisk, powerFileSystems } from "./power-disk.ts";
-import { scratchDirectory } from "./processes.ts";
 
 const CUTS = 8;
 

@@ -3,11 +3,11 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { owned } from "./children.ts";
 import { lastingPort } from "./cluster-ports.ts";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
-import { scratchDirectory } from "./scratch.ts";
 
 export { scratchDirectory };
 

@@ -4,11 +4,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { parse, stringify } from "yaml";
 import { owned } from "./children.ts";
 import { eventually } from "./cluster.ts";
 import { lastingPort } from "./cluster-ports.ts";
-import { findOnPath, scratchDirectory } from "./processes.ts";
+import { findOnPath } from "./processes.ts";
 
 const packaged = (name: string) =>
   fileURLToPath(new URL(`../../packaging/${name}`, import.meta.url));

@@ -5,11 +5,11 @@ import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { vi } from "vitest";
 import { owned } from "./children.ts";
 import type { Certificates } from "./cluster-certificates.ts";
-import { findOnPath, scratchDirectory } from "./processes.ts";
+import { findOnPath } from "./processes.ts";
 
 /** Static credentials, and no look-up of others. For this process and for members. */
 export const S3_ENV = {

@@ -1,11 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
-import { scratchDirectory, startEtcd } from "./processes.ts";
+import { startEtcd } from "./processes.ts";
 
 export interface StartOptions {
   readonly flags?: Readonly<Record<string, string | number | boolean>>;

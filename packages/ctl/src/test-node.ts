@@ -1,10 +1,8 @@
 import { type ChildProcess, execFile, spawn } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 
 const SCRIPT = fileURLToPath(new URL("../../server/bin/kvorum.js", import.meta.url));
@@ -21,7 +19,7 @@ export interface TestNode {
  * @param scheme with "https" it serves with a certificate of its own making
  */
 export async function startTestNode(scheme: "http" | "https" = "http"): Promise<TestNode> {
-  const directory = await mkdtemp(join(tmpdir(), "kvorum-ctl-"));
+  const directory = scratchDirectory("ctl");
   const [clientPort, peerPort] = [await reservePort(), await reservePort()];
   const clientUrl = `${scheme}://127.0.0.1:${clientPort}`;
   const peerUrl = `http://127.0.0.1:${peerPort}`;
@@ -49,7 +47,6 @@ export async function startTestNode(scheme: "http" | "https" = "http"): Promise<
   const endpoint = `127.0.0.1:${clientPort}`;
   const stop = async () => {
     await ended(child);
-    await rm(directory, { recursive: true, force: true });
   };
   const client = new Client({
     endpoints: [endpoint],

@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createServer as createTlsServer } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { GrpcServer } from "./grpc-server.ts";
 import { echoMethods, type Harness, listen, startHarness } from "./testing/harness.ts";
@@ -93,7 +93,7 @@ describe("node:http2", () => {
 
 describe("TLS with ALPN", () => {
   it("serves h2", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "kvorum-grpc-"));
+    const folder = scratchDirectory("grpc");
     const key = join(folder, "key.pem");
     const cert = join(folder, "cert.pem");
     const args = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2";
@@ -105,7 +105,6 @@ describe("TLS with ALPN", () => {
       );
     } catch {
       console.log("skipped: no openssl command to make a certificate with");
-      rmSync(folder, { recursive: true });
       return;
     }
     const grpc = new GrpcServer({
@@ -132,6 +131,5 @@ describe("TLS with ALPN", () => {
     await new Promise<void>((resolve) => session.close(() => resolve()));
     grpc.close();
     await new Promise((resolve) => listener.close(resolve));
-    rmSync(folder, { recursive: true });
   });
 });

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { DiskPace, HELD_BYTES_MIN, SYNC_STEP_BYTES } from "./disk-pace.ts";
 import { isLinux, openFilesIn, PATIENCE, pathOf, spyOnHandles } from "./format/test-files.ts";
@@ -18,7 +18,7 @@ describe.skipIf(!isLinux)("the pace of the disk", () => {
     vi.waitFor(() => expect(synced).toEqual(names), PATIENCE);
 
   beforeEach(() => {
-    directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "kvorum-pace-")));
+    directory = fs.realpathSync(scratchDirectory("pace"));
     synced = [];
     syncs().mockImplementation(async function (this: { fd: number }) {
       synced.push(basename(pathOf(this.fd)));
@@ -26,7 +26,6 @@ describe.skipIf(!isLinux)("the pace of the disk", () => {
   });
   afterEach(async () => {
     await pace.close();
-    fs.rmSync(directory, { recursive: true });
   });
 
   test("tables and files of values are synced whenever they have grown by a step", async () => {

@@ -1,7 +1,6 @@
 import {
   cpSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   realpathSync,
@@ -11,10 +10,10 @@ import {
   unlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { BackendError } from "@kvorum/backends/define";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { compact } from "./compact.ts";
 import { closeDatabase, openDatabase } from "./database.ts";
@@ -33,8 +32,7 @@ try {
 }
 
 test.skipIf(missing !== undefined)("values=zstd compresses, and any setting reads it", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rocksdb");
   const { engine } = await import(built);
   const op = { bucket: "key", key: Buffer.of(1), value: Buffer.alloc(500_000, "text") };
   const store = await engine.configure({ values: "zstd", compression: "none" }).open({ directory });
@@ -51,24 +49,19 @@ test.skipIf(missing !== undefined)("values=zstd compresses, and any setting read
 });
 
 test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  try {
-    const { engine } = await import(built);
-    await (await engine.open({ directory })).close();
-    const newest = readdirSync(directory)
-      .sort()
-      .findLast((name) => name.startsWith("OPTIONS-"))!;
-    expect(readFileSync(join(directory, newest), "utf8")).toContain("max_background_jobs=4");
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = scratchDirectory("rocksdb");
+  const { engine } = await import(built);
+  await (await engine.open({ directory })).close();
+  const newest = readdirSync(directory)
+    .sort()
+    .findLast((name) => name.startsWith("OPTIONS-"))!;
+  expect(readFileSync(join(directory, newest), "utf8")).toContain("max_background_jobs=4");
 });
 
 test.skipIf(missing !== undefined)(
   "a store in part, or under an older copy, stays as it is",
   async () => {
-    const parent = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-    onTestFinished(() => rmSync(parent, { recursive: true }));
+    const parent = scratchDirectory("rocksdb");
     const { engine } = await import(built);
     const directory = join(parent, "store");
     for (const key of ["a", "b", "c"]) {
@@ -88,8 +81,7 @@ test.skipIf(missing !== undefined)(
 );
 
 test.skipIf(missing !== undefined)("only a store that was never whole is begun anew", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rocksdb");
   const { engine } = await import(built);
   const remove = (pattern: RegExp) => {
     for (const name of readdirSync(directory))
@@ -106,8 +98,7 @@ test.skipIf(missing !== undefined)("only a store that was never whole is begun a
 });
 
 test.skipIf(missing !== undefined)("a store opens with another compression", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rocksdb");
   const { engine } = await import(built);
   for (const compression of ["zstd", "lz4", "none"]) {
     const backend = await engine.configure({ compression }).open({ directory });
@@ -118,8 +109,7 @@ test.skipIf(missing !== undefined)("a store opens with another compression", asy
 });
 
 test.skipIf(missing !== undefined)("a failed store is let go only once it is removed", async () => {
-  const parent = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("rocksdb");
   const at = (path: string) => join(parent, path);
   const library = loadLibrary();
   const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
@@ -151,8 +141,7 @@ test.skipIf(missing !== undefined)("a failed store is let go only once it is rem
 });
 
 test.skipIf(missing !== undefined)("an open does not wait for a corruption to pass", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rocksdb");
   const library = loadLibrary();
   const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
   const database = await openDatabase(library, directory, options);
@@ -173,13 +162,12 @@ test.skipIf(missing !== undefined)("an open does not wait for a corruption to pa
 test.skipIf(missing !== undefined)(
   "a rewrite needs room for all large values, however many small ones died",
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
+    const directory = scratchDirectory("rocksdb");
     const options = { compression: "none", parallelismThreads: 2, writeBufferSize: 2 ** 25 };
     const library = loadLibrary();
     const database = await openDatabase(library, directory, options);
     onTestFinished(() => {
       closeDatabase(library, directory, database);
-      rmSync(directory, { recursive: true });
     });
     const keys = Array.from({ length: 5_000 }, (_, i) => Buffer.from(`small ${i}`));
     for (let i = 0; i < 100; i++) database.key.putSync(Buffer.of(i), Buffer.alloc(100_000), {});
@@ -203,7 +191,7 @@ test.skipIf(missing !== undefined)(
 test.skipIf(missing !== undefined || !isLinux)(
   "the large files of a store are held from its first write until it is closed",
   async () => {
-    const directory = realpathSync(mkdtempSync(join(tmpdir(), "kvorum-rocksdb-")));
+    const directory = realpathSync(scratchDirectory("rocksdb"));
     const { engine } = await import(built);
     const backend = await engine.open({ directory });
     try {
@@ -213,15 +201,13 @@ test.skipIf(missing !== undefined || !isLinux)(
       await vi.waitFor(() => expect(openFilesIn(directory)).toContain("999999.blob"), PATIENCE);
     } finally {
       await backend.close();
-      rmSync(directory, { recursive: true });
     }
     expect(openFilesIn(directory)).toEqual([]);
   },
 );
 
 test.skipIf(missing !== undefined)("prefetching reads every key that it is given", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rocksdb");
   const { definition } = (await import(built)).engine;
   const settings = { compression: "none", cache: 1e6, writeBuffer: 1e6, threads: 1 };
   const store = await definition.open({ directory, settings });

@@ -1,7 +1,7 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { loadFrom, ROCKSDB_NAME, ROCKSDB_SPECIFIER } from "./library.ts";
 
 test("the version to install is that of package.json", () => {
@@ -12,8 +12,7 @@ test("the version to install is that of package.json", () => {
 });
 
 test("only a library that is missing is to be installed; another failure names its cause", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rocksdb-library-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rocksdb-library");
   const library = join(directory, "with", "node_modules", ROCKSDB_NAME);
   mkdirSync(library, { recursive: true });
   const reason = "/lib/libstdc++.so.6: version `GLIBCXX_3.4.30' not found";

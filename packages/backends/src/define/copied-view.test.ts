@@ -1,8 +1,8 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeEach, expect, test } from "vitest";
 import type { FastBackend, FastView } from "../port/fast-paths.ts";
 import { ChunkMemory } from "../snapshot/boltfile/chunk-memory.ts";
 import { readPieces } from "../snapshot/filestream/read-pieces.ts";
@@ -16,14 +16,13 @@ let afterCopy: (into: string) => void;
 let isWhole: ((path: string) => boolean | Promise<boolean>) | undefined;
 let scans: number;
 beforeEach(() => {
-  directory = fs.mkdtempSync(join(tmpdir(), "kvorum-copies-"));
+  directory = scratchDirectory("copies");
   warnings = [];
   afterCopy = () => {};
   isWhole = undefined;
   scans = 0;
   beforeScan = Promise.resolve();
 });
-afterEach(() => fs.rmSync(directory, { recursive: true }));
 
 const records = () => fs.readdirSync(directory).filter((name) => /^[0-9a-f]+$/.test(name));
 

@@ -1,10 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { bytesToLatin1, latin1ToBytes } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { testEngine } from "@kvorum/conformance";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { FastBackend } from "../port/fast-paths.ts";
 import { BUCKETS, type Op } from "../port/port.ts";
 import { EstimatedSize } from "../shared/lifecycle/estimated-size.ts";
@@ -14,8 +14,7 @@ import { createSortedRecords } from "../shared/scan/sorted-records.ts";
 import { defineEngine } from "./define-engine.ts";
 import type { Scannable, Store } from "./definition.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-define-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("define");
 
 /** A store in memory whose scans are asynchronous. */
 function storeInMemory(): Store {

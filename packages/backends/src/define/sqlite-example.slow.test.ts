@@ -1,8 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, test } from "vitest";
 import { loadEngine } from "../engines/load-engine.ts";
 import { testKit } from "../testing/test-kit.ts";
 
@@ -31,8 +30,7 @@ test("the code that the guide quotes from the SQLite example is as it is tested"
 });
 
 test("the SQLite example takes settings behind its name, in the thread too", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-example-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("example");
   const store = await (await loadEngine(`${sqlite}?cache=1MB&synchronous=OFF`)).open({ directory });
   await store.commit([{ bucket: "key", key: Buffer.of(1), value: Buffer.of(2) }]);
   expect(store.get("key", Buffer.of(1))).toEqual(Buffer.of(2));

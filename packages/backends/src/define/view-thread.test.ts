@@ -1,14 +1,13 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { loadEngine } from "../engines/load-engine.ts";
 import type { FastBatch } from "../port/fast-paths.ts";
 import type { View } from "../port/port.ts";
 
-const place = mkdtempSync(join(tmpdir(), "kvorum-moments-"));
-afterAll(() => rmSync(place, { recursive: true }));
+const place = scratchDirectory("moments");
 
 const ENGINE_API = JSON.stringify(new URL("../engine-api.ts", import.meta.url).href);
 

@@ -1,16 +1,15 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { loadEngine } from "../engines/load-engine.ts";
 
 test.each([
   ["keeps the bytes of its writes", undefined, 1],
   ["gives them back if it copies them", true, 0],
 ])("an engine in a thread %s", async (_, copiesWrites, keptBytes) => {
-  const place = mkdtempSync(join(tmpdir(), "kvorum-writer-"));
-  onTestFinished(() => rmSync(place, { recursive: true }));
+  const place = scratchDirectory("writer");
   const module = join(place, "engine.mjs");
   // It reports as its size how much of the first key it can still read.
   writeFileSync(

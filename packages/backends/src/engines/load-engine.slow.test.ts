@@ -1,19 +1,17 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, describe, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, test } from "vitest";
 import { BackendError } from "../port/port.ts";
 import { testKit } from "../testing/test-kit.ts";
 import { ENGINE_NAMES } from "./engine-names.ts";
 import { loadEngine } from "./load-engine.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));
+const directory = scratchDirectory("load");
 const example = fileURLToPath(new URL("../../testdata/log-engine.mjs", import.meta.url));
 const build = new URL("../index.ts", import.meta.url).href;
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 describe("an engine of the port alone, given by its path", () => {
   testKit(example);

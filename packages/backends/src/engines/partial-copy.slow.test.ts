@@ -1,14 +1,11 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import type { Backend, Engine } from "../port/port.ts";
 import { loadEngine } from "./load-engine.ts";
 
 /** Stores as a copy that was cut short leaves them. */
-
-const parent = fs.mkdtempSync(join(tmpdir(), "kvorum-partial-"));
-afterAll(() => fs.rmSync(parent, { recursive: true }));
 
 const KEYS = ["a", "b", "c"];
 const WHOLE = KEYS.join("");
@@ -18,7 +15,7 @@ const put = (store: Backend, key: string) =>
 
 /** Without the links of leveldb's background check, which may go at any moment. */
 function copyOf(directory: string): string {
-  const copy = fs.mkdtempSync(join(parent, "copy-"));
+  const copy = scratchDirectory("copy");
   const filter = (path: string) => !basename(path).startsWith("unverified-");
   fs.cpSync(directory, copy, { recursive: true, filter });
   return copy;
@@ -26,7 +23,7 @@ function copyOf(directory: string): string {
 
 /** A store that was opened for each key, as a kill after the last one leaves it. */
 async function killedStore(engine: Engine): Promise<string> {
-  const directory = fs.mkdtempSync(join(parent, "store-"));
+  const directory = scratchDirectory("store");
   let killed = "";
   for (const key of KEYS) {
     const store = await engine.open({ directory });
@@ -81,7 +78,7 @@ test("leveldb does not go on with a log whose predecessor is missing", async () 
 
 test("leveldb under an older copy of itself is refused, and keeps its tables", async () => {
   const engine = await loadEngine("leveldb");
-  const directory = fs.mkdtempSync(join(parent, "store-"));
+  const directory = scratchDirectory("store");
   const copies: string[] = [];
   for (const key of KEYS) {
     const store = await engine.open({ directory });

@@ -1,6 +1,6 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "./load-engine.ts";
 
@@ -8,8 +8,7 @@ import { loadEngine } from "./load-engine.ts";
 test.each(["lmdb", "sqlite"])(
   "%s makes no new store where its files were removed",
   async (name) => {
-    const directory = mkdtempSync(join(tmpdir(), "kvorum-removed-"));
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    const directory = scratchDirectory("removed");
     const engine = await loadEngine(name);
     const put = (key: string) =>
       [{ bucket: "meta", key: Buffer.from(key), value: Buffer.alloc(1) }] as const;
@@ -30,7 +29,7 @@ test.each(["lmdb", "sqlite"])(
 );
 
 test("lmdb names the file when its directory is gone", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-removed-"));
+  const directory = scratchDirectory("removed");
   const backend = await (await loadEngine("lmdb")).open({ directory });
   onTestFinished(() => backend.close());
   rmSync(directory, { recursive: true });

@@ -1,13 +1,12 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
-import { afterAll, describe, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, test } from "vitest";
 import { loadEngine } from "./load-engine.ts";
 import { redactorOf, shownBackend } from "./secret-settings.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-secrets-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory("secrets");
 
 const URL_WITH_PASSWORD = "postgres://app:made-up-word@db/kv";
 const defined = join(directory, "defined.mjs");

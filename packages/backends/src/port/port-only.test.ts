@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { loadEngine } from "../engines/load-engine.ts";
 
 const MODULE = new URL("../index.ts", import.meta.url).href;
 
 /** Loads a module whose engine is made of `base`, a built-in one. */
 async function derived(name: string, expression: string) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-wrapper-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("wrapper");
   const path = join(directory, "engine.mjs");
   const base = `await (await import("${MODULE}")).loadEngine("${name}")`;
   writeFileSync(path, `const base = ${base}; export const engine = ${expression};`);

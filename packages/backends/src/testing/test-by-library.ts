@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, testEngine } from "@kvorum/conformance";
 import { test } from "vitest";
 import { loadEngine } from "../engines/load-engine.ts";
@@ -40,27 +39,23 @@ export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
 
   test("stores go from one way to the other and back", async () => {
     const buckets = ["authUsers", "key"] as const;
-    const parent = mkdtempSync(join(tmpdir(), "kvorum-by-library-"));
+    const parent = scratchDirectory("by-library");
     const directory = join(parent, "store");
     const model = new Model();
-    try {
-      for (const [i, engine] of [name, byLibrary, name].entries()) {
-        const store = await (await loadEngine(engine)).open({ directory });
-        for (const bucket of buckets) {
-          assertRecords(await collectNow(store, bucket), model.scan(bucket));
-        }
-        const ops = [10, 2_000].flatMap((length) =>
-          buckets.map((bucket): Op => {
-            const key = Buffer.alloc(length, i);
-            return { bucket, key, value: noise(4 * length, length) };
-          }),
-        );
-        await store.commit(ops);
-        model.apply(ops);
-        await store.close();
+    for (const [i, engine] of [name, byLibrary, name].entries()) {
+      const store = await (await loadEngine(engine)).open({ directory });
+      for (const bucket of buckets) {
+        assertRecords(await collectNow(store, bucket), model.scan(bucket));
       }
-    } finally {
-      rmSync(parent, { recursive: true });
+      const ops = [10, 2_000].flatMap((length) =>
+        buckets.map((bucket): Op => {
+          const key = Buffer.alloc(length, i);
+          return { bucket, key, value: noise(4 * length, length) };
+        }),
+      );
+      await store.commit(ops);
+      model.apply(ops);
+      await store.close();
     }
   });
 }

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, test } from "vitest";
 import { MemoryTarget } from "./memory-target.ts";
 import { openTarget } from "./open-target.ts";
 import { namesIn, testTarget } from "./test-contract.ts";
@@ -10,8 +10,7 @@ import { namesIn, testTarget } from "./test-contract.ts";
 const BYTES = Buffer.from("bytes");
 
 async function opened() {
-  const parent = fs.mkdtempSync(join(tmpdir(), "kvorum-target-"));
-  onTestFinished(() => fs.rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("target");
   const root = join(parent, "backup");
   return { root, target: await openTarget(`file://${root}`) };
 }

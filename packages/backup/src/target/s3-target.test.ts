@@ -1,10 +1,10 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { openTarget } from "./open-target.ts";
 import { namesIn } from "./test-contract.ts";
@@ -20,8 +20,7 @@ beforeEach(() => {
   vi.stubEnv("AWS_SECRET_ACCESS_KEY", "the-secret-key");
   for (const name of ["AWS_PROFILE", "AWS_REGION", "AWS_DEFAULT_REGION"])
     vi.stubEnv(name, undefined);
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-aws-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("aws");
   vi.stubEnv("AWS_CONFIG_FILE", join(directory, "config"));
   vi.stubEnv("AWS_SHARED_CREDENTIALS_FILE", join(directory, "credentials"));
   vi.stubEnv("AWS_EC2_METADATA_DISABLED", "true");

@@ -1,10 +1,10 @@
-import { linkSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { linkSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test, vi } from "vitest";
 import { nodeFileSystem } from "../node/file-system.ts";
 import { MemoryFileSystem } from "../sim/memory-file-system.ts";
 import { SimulatedClock } from "../sim/simulated-clock.ts";
+import { scratchDirectory } from "../testing/index.ts";
 import type { File, FileSystem } from "./file-system.ts";
 import { FREE_STEP_BYTES, removeInSteps } from "./remove-in-steps.ts";
 
@@ -128,30 +128,22 @@ test("a power loss at any moment leaves the whole file or none", async () => {
 });
 
 test("the machine's file system does it, too", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-remove-"));
-  try {
-    await fileOf(nodeFileSystem, directory, SIZE_BYTES);
-    await removeInSteps({ fs: nodeFileSystem, directory, name: "large" });
-    expect(readdirSync(directory)).toEqual([]);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = scratchDirectory("remove");
+  await fileOf(nodeFileSystem, directory, SIZE_BYTES);
+  await removeInSteps({ fs: nodeFileSystem, directory, name: "large" });
+  expect(readdirSync(directory)).toEqual([]);
 });
 
 test.each([
   ["hard", linkSync],
   ["symbolic", symlinkSync],
 ])("what a %s link shares with another name stays whole", async (_kind, link) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-links-"));
-  try {
-    await fileOf(nodeFileSystem, directory, SIZE_BYTES);
-    link(join(directory, "large"), join(directory, "link"));
-    await removeInSteps({ fs: nodeFileSystem, directory, name: "link" });
-    expect(readdirSync(directory)).toEqual(["large"]);
-    expect(statSync(join(directory, "large")).size).toBe(SIZE_BYTES);
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+  const directory = scratchDirectory("links");
+  await fileOf(nodeFileSystem, directory, SIZE_BYTES);
+  link(join(directory, "large"), join(directory, "link"));
+  await removeInSteps({ fs: nodeFileSystem, directory, name: "link" });
+  expect(readdirSync(directory)).toEqual(["large"]);
+  expect(statSync(join(directory, "large")).size).toBe(SIZE_BYTES);
 });
 
 test("nothing is cut where the file system counts no names", async () => {

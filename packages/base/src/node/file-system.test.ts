@@ -1,16 +1,15 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { fileSystemSuite } from "../sim/test-file-system.ts";
+import { scratchDirectory } from "../testing/index.ts";
 import { nodeFileSystem } from "./file-system.ts";
 
-const base = mkdtempSync(join(tmpdir(), "kvorum-fs-"));
-afterAll(() => rmSync(base, { recursive: true, force: true }));
+const base = scratchDirectory("fs");
 
 fileSystemSuite("nodeFileSystem", async () => {
-  const directory = mkdtempSync(join(base, "case-"));
+  const directory = scratchDirectory("case");
   return {
     fs: nodeFileSystem,
     directory,

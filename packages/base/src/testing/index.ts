@@ -2,4 +2,5 @@ export { FUZZ_TIMEOUT_MS, fuzz } from "./fuzz.ts";
 export { intoThreads } from "./into-threads.ts";
 export { type IntegerField, Mutator, varint } from "./mutator.ts";
 export { reservePort, reserveUrl } from "./reserve-port.ts";
+export { removeScratch, scratchDirectory } from "./scratch.ts";
 export { isSeedGiven, testSeed, testSeeds } from "./seeds.ts";

@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished, type TestContext, test } from "vitest";
+import { readdirSync } from "node:fs";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, type TestContext, test } from "vitest";
 import { superviseChecks } from "../check/supervisor.ts";
 import { type RuleResult, verdictText } from "../check/verdict.ts";
 import { PORT_RULES } from "../index.ts";
@@ -87,8 +86,7 @@ test.for([LMDB, LEVEL, SEGMENTS])("%s breaks no rule", { timeout: 900_000 }, asy
 });
 
 async function check({ edits, engine }: Pick<Mutant, "edits" | "engine">, only: string[]) {
-  const scratchDir = mkdtempSync(join(tmpdir(), "kvorum-mutant-"));
-  onTestFinished(() => rmSync(scratchDir, { recursive: true }));
+  const scratchDir = scratchDirectory("mutant");
   const backend = writeMutant(scratchDir, edits, engine);
   const options = { backend, scratchDir, seed: undefined, stepTimeoutMs: 100_000, only };
   const verdict = await superviseChecks(options);

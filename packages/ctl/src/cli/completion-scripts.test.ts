@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeAll, expect, test } from "vitest";
 import { completionScripts } from "./completion-scripts.ts";
 
 /** The scripts in real shells, with a tool that offers what it was asked with. */
@@ -10,7 +10,7 @@ import { completionScripts } from "./completion-scripts.ts";
 let directory: string;
 
 beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), "kvorum-completion-"));
+  directory = scratchDirectory("completion");
   const tool = join(directory, "demo");
   writeFileSync(
     tool,
@@ -26,7 +26,6 @@ esac
   chmodSync(tool, 0o755);
   writeFileSync(join(directory, "a file"), "");
 });
-afterAll(() => rmSync(directory, { recursive: true }));
 
 function bash(words: readonly string[]): string[] {
   const script = `${completionScripts.bash!("demo")}

@@ -1,14 +1,13 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { claimFile } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { writeSnapshotFile } from "./snapshot-file.ts";
 
 test("a save takes the place of a leftover, and not of one that is under way", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-save-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("save");
   const path = join(directory, "backup.db");
   writeFileSync(`${path}.part`, "left by a kill");
   const refuseSecond = async () => {
@@ -31,8 +30,7 @@ test("a save takes the place of a leftover, and not of one that is under way", a
 });
 
 test("a file that has taken its place does not become the backup", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-save-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("save");
   const path = join(directory, "backup.db");
   writeFileSync(path, "older");
   const saving = writeSnapshotFile(path, async function* (partial) {
@@ -46,8 +44,7 @@ test("a file that has taken its place does not become the backup", async () => {
 });
 
 test("a save that loses its new file to another one closes it", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-save-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("save");
   const { open } = nodeFileSystem;
   const opening = vi.spyOn(nodeFileSystem, "open");
   onTestFinished(() => opening.mockRestore());

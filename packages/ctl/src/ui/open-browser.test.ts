@@ -1,6 +1,6 @@
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { openBrowser } from "./open-browser.ts";
 
@@ -9,7 +9,7 @@ const ADDRESS = "http://127.0.0.1:1/folder/#secret";
 test.skipIf(process.platform !== "linux")(
   "the browser is led by a file to the address",
   async () => {
-    const directory = mkdtempSync(join(tmpdir(), "kvorum-browser-"));
+    const directory = scratchDirectory("browser");
     const [browser, told] = [join(directory, "xdg-open"), join(directory, "told")];
     // Everybody sees its arguments, and only this user the file that they name.
     const script = `#!/bin/sh\nstat -c %a "$1" >"${told}.part"\ncat "$1" >>"${told}.part"\n`;
@@ -28,6 +28,5 @@ test.skipIf(process.platform !== "linux")(
     expect(existsSync(file)).toBe(true);
     forget();
     expect(existsSync(file)).toBe(false);
-    rmSync(directory, { recursive: true });
   },
 );

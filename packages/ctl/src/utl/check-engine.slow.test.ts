@@ -1,10 +1,11 @@
 // Only sampled, since it tests the command around the kit.
+
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
+import { scratchDirectory } from "@kvorum/base/testing";
 import {
   DATA_ELSEWHERE,
   ONE_LOG,
@@ -22,9 +23,7 @@ const PATIENCE_MS = 300_000;
 
 /** Its name has a space, which the system's list of mounts escapes. */
 function scratch(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum verb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return directory;
+  return scratchDirectory("check engine");
 }
 
 function check(backend: string, only: readonly string[], stepTimeoutMs = PATIENCE_MS) {

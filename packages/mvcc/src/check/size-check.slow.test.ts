@@ -1,10 +1,8 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { type FastView, loadEngine } from "@kvorum/backends";
 import { snapshotStream } from "@kvorum/backends/boltfile";
 import { recordStream } from "@kvorum/backends/recordstream";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { BufferedBackend } from "../buffer/buffered-backend.ts";
 import { encodeRevisionKey } from "../record/revision-key.ts";
@@ -15,11 +13,11 @@ const REVISIONS = 3_000;
 const VALUE = Buffer.from("value");
 
 async function filled(engine: string) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-checked-"));
+  const directory = scratchDirectory("checked");
   const backend = await (await loadEngine(engine)).open({ directory });
   const onFault = (error: unknown) => expect.unreachable(String(error));
   const buffered = new BufferedBackend({ backend, clock: nodeClock, onFault });
-  onTestFinished(() => buffered.close().then(() => rmSync(directory, { recursive: true })));
+  onTestFinished(() => buffered.close());
   const put = (main: number) => {
     for (const sub of [0, 1, 2]) buffered.putRecord(main, sub, VALUE, sub === 2);
   };

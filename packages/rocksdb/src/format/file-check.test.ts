@@ -1,10 +1,9 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import * as fc from "fast-check";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { loadLibrary } from "../library.ts";
 import { FileCheck } from "./file-check.ts";
 import { readIndex, readMetaIndex } from "./table-index.ts";
@@ -12,8 +11,6 @@ import { readIndex, readMetaIndex } from "./table-index.ts";
 const seed = testSeed();
 
 const built = fileURLToPath(new URL("../engine.ts", import.meta.url));
-const parent = fs.mkdtempSync(join(tmpdir(), "kvorum-file-check-"));
-afterAll(() => fs.rmSync(parent, { recursive: true }));
 
 let missing: string | undefined;
 try {
@@ -25,7 +22,7 @@ try {
 
 /** The tables and files of values of a new store, from a flush and from a compaction. */
 async function filesOf(compression: string, records: number, bucket = "key"): Promise<string[]> {
-  const directory = fs.mkdtempSync(join(parent, "store-"));
+  const directory = scratchDirectory("store");
   const { engine } = await import(built);
   const store = await engine.configure({ compression }).open({ directory });
   const keyOf = (i: number) => Buffer.from(`key ${String(i).padStart(8, "0")}`);

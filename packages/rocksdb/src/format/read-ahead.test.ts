@@ -1,9 +1,8 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import * as fc from "fast-check";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { FAMILY_OF_REVISIONS, recordsIn } from "./blob-file.ts";
 import { type Scan, withPrefetch } from "./read-ahead.ts";
 
@@ -33,12 +32,11 @@ let directory: string;
 /** Where the record of each key begins. */
 let places: Map<number, { name: string; position: number }>;
 beforeEach(() => {
-  directory = fs.mkdtempSync(join(tmpdir(), "kvorum-read-ahead-"));
+  directory = scratchDirectory("read-ahead");
   places = new Map();
   seen.upTo.clear();
   seen.bytes = 0;
 });
-afterEach(() => fs.rmSync(directory, { recursive: true }));
 
 const KEYS = 6_000;
 const END = Buffer.of(0xff);

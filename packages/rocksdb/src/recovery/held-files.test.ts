@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
 import { stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "../format/test-files.ts";
 import { BEHIND_BYTES, HeldFiles } from "./held-files.ts";
@@ -33,13 +33,12 @@ describe.skipIf(!isLinux)("held files", () => {
   }
 
   beforeEach(async () => {
-    directory = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "kvorum-held-")));
+    directory = fs.realpathSync(scratchDirectory("held"));
     held = new HeldFiles();
     path = await holdNew("1.blob");
   });
   afterEach(async () => {
     await held.close();
-    fs.rmSync(directory, { recursive: true });
   });
 
   test("one that was removed is freed in steps, and so is a later one", async () => {

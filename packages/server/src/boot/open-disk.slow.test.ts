@@ -1,10 +1,10 @@
 import * as files from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { BackendError, loadEngine, type Op } from "@kvorum/backends";
 import { hex16 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeEach, describe, expect, test } from "vitest";
 import { storeName } from "../data-dir/data-dir-paths.ts";
 import { writePosition } from "../data-dir/position.ts";
 import { segmentName } from "../data-dir/wal/segment-name.ts";
@@ -45,7 +45,7 @@ function fill(name: string): void {
 
 /** A member whose log begins at a snapshot. */
 beforeEach(async () => {
-  dataDir = files.mkdtempSync(join(tmpdir(), "kvorum-disk-"));
+  dataDir = scratchDirectory("disk");
   log = "";
   const disk = await openDisk(options());
   const ops: Op[] = [];
@@ -59,7 +59,6 @@ beforeEach(async () => {
   await disk.backend.close();
   await closeDisk(disk);
 });
-afterEach(() => files.rmSync(dataDir, { recursive: true }));
 
 describe("a store that engine.json does not name", () => {
   test("goes, with a line in the log, and what only has a similar name stays", async () => {

@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { removeStore } from "./remove-store.ts";
 
 test("the files of an engine go with the checkpoint of their index, and no others", async () => {
@@ -26,8 +26,7 @@ test("the files of an engine go with the checkpoint of their index, and no other
 });
 
 test("a link to a directory is not followed", async () => {
-  const parent = mkdtempSync(join(tmpdir(), "kvorum-link-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("link");
   mkdirSync(join(parent, "disk"));
   writeFileSync(join(parent, "disk/notes"), "mine");
   symlinkSync(join(parent, "disk"), join(parent, "db"));

@@ -1,6 +1,6 @@
-import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { ClassicLevel } from "classic-level";
 import { afterAll, beforeEach, expect, test, vi } from "vitest";
@@ -19,7 +19,7 @@ import { FIRST_KEY, LAST_KEY, storedKey } from "./key-codec.ts";
 import type { LeveldbStore } from "./open-store.ts";
 import { settingsOf } from "./settings.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-defragment-"));
+const parent = scratchDirectory("leveldb-defragment");
 const directory = join(parent, "store");
 const totalBytes = 9_000_000;
 /** With LevelDB's own small tables, so that a few megabytes make several. */
@@ -56,7 +56,6 @@ beforeEach(() => {
 });
 afterAll(async () => {
   await store.close();
-  rmSync(parent, { recursive: true });
 });
 
 test("the parts cover all keys, and are cut where tables begin", async () => {
@@ -106,7 +105,7 @@ test("closing the store ends it after the part under way", async () => {
 });
 
 test("commits reach to the last key as long as it goes on, and no longer", async () => {
-  const live = mkdtempSync(join(parent, "live-"));
+  const live = scratchDirectory("live");
   const backend = await engine.open({ directory: live });
   const commit = (key: string): Promise<void> => {
     return backend.commit([{ bucket: "lease", key: Buffer.from(key), value: Buffer.alloc(1) }]);
@@ -305,7 +304,7 @@ function liveFiles(): LiveFiles {
 
 test("a reclaim that fails is logged, and the store goes on", async () => {
   const warn = vi.fn();
-  const live = mkdtempSync(join(parent, "live-"));
+  const live = scratchDirectory("live");
   const backend: FastBackend = await engine.open({ directory: live, warn });
   const check = vi.spyOn(Defragmentation.prototype, "check").mockImplementationOnce(() => {
     throw new Error("EIO");

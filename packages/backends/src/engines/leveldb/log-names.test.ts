@@ -1,14 +1,13 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { LogNames } from "./log-names.ts";
 import { openStore } from "./open-store.ts";
 import { settingsOf } from "./settings.ts";
 
 test("the directory is synced once for each log, before its first write is acknowledged", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-log-names-"));
+  const directory = scratchDirectory("log-names");
   const store = await openStore(directory, { ...settingsOf({}), writeBuffer: 100_000 });
   const names = await LogNames.open(directory);
   const handle = await open(directory);
@@ -23,7 +22,6 @@ test("the directory is synced once for each log, before its first write is ackno
   onTestFinished(async () => {
     sync.mockRestore();
     await Promise.all([handle.close(), names.close(), store.close()]);
-    rmSync(directory, { recursive: true });
   });
   for (let i = 0; i < 40; i++) {
     await names.durably(() => store.put(Buffer.of(i), Buffer.alloc(20_000), { sync: true }));

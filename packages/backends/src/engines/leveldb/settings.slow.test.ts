@@ -1,14 +1,10 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readdirSync } from "node:fs";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Op } from "../../port/port.ts";
 import { loadEngine } from "../load-engine.ts";
 import { engine } from "./engine.ts";
-
-const parent = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
-afterAll(() => rmSync(parent, { recursive: true }));
 
 /** Values that resemble one another, and of which none can be compressed alone. */
 const ops = Array.from({ length: 1_000 }, (_, i): Op => {
@@ -18,7 +14,7 @@ const ops = Array.from({ length: 1_000 }, (_, i): Op => {
 
 /** Also reads the store with the default settings. */
 async function storedBytes(backend: string): Promise<number> {
-  const directory = mkdtempSync(join(parent, "store-"));
+  const directory = scratchDirectory("store");
   const written = await (await loadEngine(backend)).open({ directory });
   await written.commit(ops);
   await written.defragment(() => {});
@@ -46,7 +42,7 @@ test.each([
   { writeBuffer: "64KiB", hasTables: true },
   { writeBuffer: "64MiB", hasTables: false },
 ])("a write buffer of $writeBuffer decides when tables are written", async (wanted) => {
-  const directory = mkdtempSync(join(parent, "buffer-"));
+  const directory = scratchDirectory("buffer");
   const configured = await loadEngine(`leveldb?writeBuffer=${wanted.writeBuffer}`);
   const store = await configured.open({ directory });
   for (let i = 0; i < 100; i += 20) await store.commit(ops.slice(i, i + 20));
@@ -55,7 +51,7 @@ test.each([
 });
 
 test("a store that is filled from a snapshot gets few tables", async () => {
-  const directory = mkdtempSync(join(parent, "filled-"));
+  const directory = scratchDirectory("filled");
   const store = await engine.openToFill!({ directory });
   // Ten times the usual buffer, and less than that of filling.
   for (let i = 0; i < 20; i++) {

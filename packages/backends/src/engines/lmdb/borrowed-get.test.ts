@@ -1,14 +1,12 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import type { FastBackend } from "../../port/fast-paths.ts";
 import { engine } from "./engine.ts";
 
 test("a borrowed value is whole, and overwrites no value that was copied", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-borrow-"));
+  const directory = scratchDirectory("borrow");
   const store: FastBackend = await engine.open({ directory });
-  onTestFinished(() => store.close().finally(() => rmSync(directory, { recursive: true })));
+  onTestFinished(() => store.close());
   const ops = [10_000, 0, 300, 100_000].map(
     (bytes, i) =>
       ({ bucket: "key", key: Buffer.of(i), value: Buffer.alloc(bytes, i + 1) }) as const,

@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { testByLibrary } from "../../testing/test-by-library.ts";
 import { engine } from "./by-library.ts";
@@ -8,8 +6,7 @@ import { engine } from "./by-library.ts";
 testByLibrary("lmdb");
 
 test("a defragmentation copies large values a few at a time", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-by-library-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("by-library");
   const store = await engine.open({ directory });
   const value = Buffer.alloc(1024 * 1024, 1);
   const keys = Array.from({ length: 24 }, (_, i) => Buffer.of(i + 1));

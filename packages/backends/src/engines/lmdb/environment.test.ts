@@ -1,6 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { open } from "lmdb";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openEnvironment, openUnsyncedEnvironment, statOf } from "./environment.ts";
@@ -8,12 +7,11 @@ import { openEnvironment, openUnsyncedEnvironment, statOf } from "./environment.
 vi.mock("lmdb", { spy: true });
 
 test("large values find free space behind thousands of single pages that were freed later", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
+  const directory = scratchDirectory("lmdb");
   const environment = openUnsyncedEnvironment(join(directory, "data.mdb"));
   const { root, tables } = environment;
   onTestFinished(async () => {
     await root.close();
-    rmSync(directory, { recursive: true });
   });
   const keyOf = (i: number) => Buffer.from(String(i).padStart(6, "0"));
   const commit = (count: number, change: (i: number) => unknown) =>
@@ -33,8 +31,7 @@ test("large values find free space behind thousands of single pages that were fr
 });
 
 test("LMDB is told to sync a commit before it resolves", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("lmdb");
   await openEnvironment(join(directory, "data.mdb")).root.close();
   const flags = { noSync: false, overlappingSync: false };
   expect(open).toHaveBeenLastCalledWith(expect.objectContaining(flags));

@@ -1,9 +1,8 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { intoThreads } from "@kvorum/base/testing";
-import { expect, onTestFinished, test } from "vitest";
+import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 
 const source = (name: string) => new URL(`./${name}.ts`, import.meta.url);
 
@@ -40,8 +39,7 @@ test.each([
   ["darwin", "sync committed sync committed IO"],
   ["linux", "committed committed committed "],
 ])("as on %s, commits around a defragmentation go: %s", (platform, expected) => {
-  const cwd = mkdtempSync(join(tmpdir(), "kvorum-flush-"));
-  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  const cwd = scratchDirectory("flush");
   const file = join(cwd, "preload.mjs");
   writeFileSync(file, preload(platform) + intoThreads(file));
   writeFileSync(join(cwd, "program.mjs"), PROGRAM);

@@ -1,12 +1,9 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import type { FastBackend } from "../../port/fast-paths.ts";
 import { loadEngine } from "../load-engine.ts";
-
-const parent = mkdtempSync(join(tmpdir(), "kvorum-get-many-"));
-afterAll(() => rmSync(parent, { recursive: true }));
 
 /** Empty, compressible and large values, with zero bytes, invalid UTF-8 and a frame's first byte. */
 const RECORDS = [0, 1, 3, 300, 699, 701, 5_000, 20_000, 300_000, 40, 41, 42].map((length, i) => ({
@@ -28,7 +25,7 @@ describe.each(["sqlite", "sqlite?values=zstd"])("%s", (name) => {
   }
 
   test("getMany returns what was committed with one statement", async () => {
-    const store = await open(mkdtempSync(join(parent, "intact")));
+    const store = await open(scratchDirectory("intact"));
     await store.commit(RECORDS);
     const expected = texts(RECORDS.map(({ value }) => value));
     const get = vi.spyOn(store, "get");
@@ -39,7 +36,7 @@ describe.each(["sqlite", "sqlite?values=zstd"])("%s", (name) => {
   });
 
   test("getMany names the record with a wrong checksum", async () => {
-    const directory = mkdtempSync(join(parent, "corrupt"));
+    const directory = scratchDirectory("corrupt");
     const marked = { ...RECORDS[7]!, value: Buffer.from("a value to be corrupted") };
     const written = await open(directory);
     await written.commit(RECORDS.with(7, marked));

@@ -1,13 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { testByLibrary } from "../../testing/test-by-library.ts";
 import { openConnection } from "./connection.ts";
 import { engine } from "./engine.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-by-library-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("by-library");
 
 testByLibrary("sqlite");
 

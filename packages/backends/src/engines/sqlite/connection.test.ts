@@ -1,6 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { openConnection } from "./connection.ts";
 import { SQLITE_MMAP_BYTES } from "./limits.ts";
@@ -12,12 +11,11 @@ test("a sync is one of the drive, also on macOS", () => {
 });
 
 test("SQLite maps as much of a store as the engine counts on", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-map-"));
+  const directory = scratchDirectory("sqlite-map");
   const connection = openConnection(join(directory, "data.sqlite"));
   const mapped = connection.pragma("mmap_size", { simple: true });
   expect(mapped).toBe(SQLITE_MMAP_BYTES);
   connection.close();
-  rmSync(directory, { recursive: true });
 });
 
 test("each commit is synced, not only the journal's checkpoints", () => {

@@ -1,14 +1,13 @@
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { DefragmentProgress, Op } from "../../port/port.ts";
 import { engine } from "./engine.ts";
 import { SQLITE_VACUUM_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "./limits.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-defragment-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory("sqlite-defragment");
 
 test("closing the store ends a defragmentation after the step under way", async () => {
   const put = (number: number): Op => {
@@ -42,7 +41,7 @@ const RECORDS = 10_000;
 
 /** A store with an empty journal, of whose file the first half is free. */
 async function halfFree(records = RECORDS) {
-  const own = mkdtempSync(join(directory, "holes-"));
+  const own = scratchDirectory("holes");
   const puts = Array.from(
     { length: records },
     (_, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value: Buffer.alloc(9_000, i) }),
@@ -111,7 +110,7 @@ test("what it frees beside a view is given back behind that, without a write", a
 });
 
 test.each([100, 1_000])("half-empty pages of %d-byte values are repacked", async (valueBytes) => {
-  const store = await engine.open({ directory: mkdtempSync(join(directory, "sparse-")) });
+  const store = await engine.open({ directory: scratchDirectory("sparse") });
   const puts = Array.from(
     { length: 3_000_000 / valueBytes },
     (_, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value: Buffer.alloc(valueBytes, i) }),

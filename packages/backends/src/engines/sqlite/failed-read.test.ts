@@ -1,13 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, onTestFinished, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { engine as byLibrary } from "./by-library.ts";
 import { openConnection } from "./connection.ts";
 import { engine } from "./engine.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-failed-read-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("failed-read");
 
 /** What SQLite makes of a read that failed with EIO. */
 function failRead(): never {

@@ -1,13 +1,12 @@
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "../load-engine.ts";
 
 /** The size of the file, without SQLite's WAL, after a commit of 8 MiB. */
 async function checkpointedBytes(spec: string): Promise<number> {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("sqlite");
   const backend = await (await loadEngine(spec)).open({ directory });
   onTestFinished(() => backend.close());
   await backend.commit([{ bucket: "meta", key: Buffer.from("k"), value: Buffer.alloc(8 << 20) }]);

@@ -1,10 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BUCKETS, type Op } from "../../port/port.ts";
 import { openConnection } from "./connection.ts";
 import { engine } from "./engine.ts";
@@ -12,8 +11,7 @@ import { TestStore } from "./test-store.ts";
 
 const seed = testSeed();
 const random = createPrng(seed);
-const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-tables-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("sqlite-tables");
 
 /** Around the size from which on a value stands apart, and beyond a page. */
 const SIZES = [0, 100, 695, 696, 697, 5_000, 20_000];

@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
 import type { FastBackend } from "../../port/fast-paths.ts";
@@ -13,11 +11,10 @@ const cases = ["lmdb", "leveldb", "sqlite"].flatMap((name) => [
 test.for(cases)(
   "$name commits parts as one, with $reservedBytes bytes reserved",
   async ({ name, reservedBytes }) => {
-    const directory = mkdtempSync(join(tmpdir(), "kvorum-parts-"));
+    const directory = scratchDirectory("parts");
     const backend: FastBackend = await (await loadEngine(name)).open({ directory });
     onTestFinished(async () => {
       await backend.close();
-      rmSync(directory, { recursive: true });
     });
     const parts = backend.commitInParts!(reservedBytes);
     // One key and one value for all parts, since each is copied at once.

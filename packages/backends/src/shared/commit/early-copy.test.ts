@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
 import type { FastBackend } from "../../port/fast-paths.ts";
@@ -9,11 +7,10 @@ import type { Op } from "../../port/port.ts";
 test.for(["lmdb", "leveldb", "sqlite"])(
   "%s needs nothing of a commit once it has said so",
   async (name) => {
-    const directory = mkdtempSync(join(tmpdir(), "kvorum-copied-"));
+    const directory = scratchDirectory("copied");
     const backend: FastBackend = await (await loadEngine(name)).open({ directory });
     onTestFinished(async () => {
       await backend.close();
-      rmSync(directory, { recursive: true });
     });
     const op = { bucket: "meta", key: Buffer.from("key"), value: Buffer.from("value") } as const;
     const ops: Op[] = [op];

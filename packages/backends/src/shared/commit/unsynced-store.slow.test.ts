@@ -1,15 +1,7 @@
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  rmSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, readlinkSync, realpathSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, revisionKey } from "@kvorum/conformance";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { engine as lmdb } from "../../engines/lmdb/engine.ts";
@@ -20,12 +12,11 @@ import { packedOf } from "../scan/packed-batch.ts";
 let parent: string;
 let directory: string;
 beforeEach(() => {
-  parent = realpathSync(mkdtempSync(join(tmpdir(), "kvorum-filling-")));
+  parent = realpathSync(scratchDirectory("filling"));
   directory = join(parent, "db");
 });
 afterEach(() => {
   vi.restoreAllMocks();
-  rmSync(parent, { recursive: true });
 });
 
 const part = (from: number): Op[] =>

@@ -1,8 +1,8 @@
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { REPAIR_MEMBER, withoutRemedy } from "@kvorum/base";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
 import { BackendError } from "../../port/port.ts";
 import { toBackendError, toEngineError } from "./backend-errors.ts";
@@ -72,8 +72,7 @@ test("a module that writes the remedy into its message has the same reason", () 
 });
 
 test("sqlite names a path that is too long for it, also behind a link", async () => {
-  const parent = mkdtempSync(join(tmpdir(), "kvorum-long-path-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("long-path");
   const deep = join(parent, ...Array.from({ length: 3 }, () => "é".repeat(90)));
   mkdirSync(deep, { recursive: true });
   symlinkSync(deep, join(parent, "link"));

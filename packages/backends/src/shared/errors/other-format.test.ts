@@ -1,13 +1,12 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { engine as lmdb } from "../../engines/lmdb/engine.ts";
 import { engine as sqlite } from "../../engines/sqlite/engine.ts";
 import type { Engine } from "../../port/port.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-format-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("format");
 
 const isOther = (library: string) => ({
   code: "ENGINE",

@@ -1,14 +1,13 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, afterEach, expect, test, vi } from "vitest";
 import { engine as lmdb } from "../../engines/lmdb/engine.ts";
 import { engine as sqlite } from "../../engines/sqlite/engine.ts";
 import type { Backend, Op } from "../../port/port.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-idle-"));
+const parent = scratchDirectory("idle");
 const started: Worker[] = [];
 const onWorker = (worker: Worker) => void started.push(worker);
 process.on("worker", onWorker);
@@ -20,7 +19,6 @@ afterEach(() => {
 
 afterAll(() => {
   process.off("worker", onWorker);
-  rmSync(parent, { recursive: true });
 });
 
 const key = Buffer.from("k");

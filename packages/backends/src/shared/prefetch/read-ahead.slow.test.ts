@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
-import fs, { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import fs, { closeSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { prefetchRecords } from "../../engines/lmdb/format/prefetch-records.ts";
 import { loadEngine } from "../../engines/load-engine.ts";
 import { openConnection } from "../../engines/sqlite/connection.ts";
@@ -22,8 +22,6 @@ import { ColdReads } from "./cold-reads.ts";
 import { type PagedTree, type Purpose, pagesFrom, ReadAhead } from "./read-ahead.ts";
 
 const seed = testSeed();
-const parent = mkdtempSync(join(tmpdir(), "kvorum-ahead-"));
-afterAll(() => rmSync(parent, { recursive: true }));
 
 const RECORDS = 6_000;
 const PAGE_BYTES = 4_096;
@@ -36,7 +34,7 @@ const valueAt = (i: number) =>
 
 /** A closed store with small and large values, each of which begins with its mark. */
 async function filled(engine: string): Promise<{ directory: string; path: string }> {
-  const directory = mkdtempSync(join(parent, engine));
+  const directory = scratchDirectory(engine);
   const store = await (await loadEngine(engine)).open({ directory });
   await store.commit(
     Array.from(

@@ -1,6 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { writeOps } from "../../engines/lmdb/commit/write-ops.ts";
@@ -42,8 +41,7 @@ const VIEWS = {
 };
 
 test.each(Object.entries(VIEWS))("%s: a scan of large values holds few at a time", (_, open) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-large-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("large");
   const view = open(join(directory, "store"));
   onTestFinished(() => view.close());
   const memory = new BatchMemory();

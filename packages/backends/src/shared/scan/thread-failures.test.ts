@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
@@ -11,12 +9,11 @@ const put = (number: number) =>
   ({ bucket: "key", key: Buffer.of(number), value: Buffer.of(number) }) as const;
 
 async function open(name: string) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
+  const directory = scratchDirectory("threads");
   const store = await (await loadEngine(name)).open({ directory });
   onTestFinished(async () => {
     vi.restoreAllMocks();
     await store.close();
-    rmSync(directory, { recursive: true });
   });
   return store;
 }

@@ -1,6 +1,6 @@
-import { mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterEach, describe, expect, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
@@ -9,12 +9,10 @@ import type { Backend, Op, View } from "../../port/port.ts";
 import { collectBytes } from "../../snapshot/boltfile/test-support.ts";
 import { writeBoltFile } from "../../snapshot/boltfile/write.ts";
 
-const directories: string[] = [];
 const stores: Backend[] = [];
 
 afterEach(async () => {
   for (const store of stores.splice(0)) await store.close().catch(() => {});
-  for (const directory of directories.splice(0)) await rm(directory, { recursive: true });
 });
 
 async function openIn(engine: string, directory: string): Promise<Backend> {
@@ -25,8 +23,7 @@ async function openIn(engine: string, directory: string): Promise<Backend> {
 
 /** A store of about 6 MB in all, with records of a page and more among small ones. */
 async function filled(engine: string): Promise<{ store: Backend; directory: string }> {
-  const directory = await mkdtemp(join(tmpdir(), "kvorum-pages-"));
-  directories.push(directory);
+  const directory = scratchDirectory("pages");
   const store = await openIn(engine, directory);
   const ops = Array.from({ length: 18_000 }, (_, i): Op => {
     const value = noise(i % 900 === 0 ? 40_000 : i % 600, i);

@@ -1,12 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test, vi } from "vitest";
 import { DefinedBackend } from "../../define/backend.ts";
 import { loadEngine } from "../../engines/load-engine.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-by-library-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("by-library");
 
 test.each(["lmdb", "leveldb", "sqlite"])("%s?reader=library opens the same store", async (name) => {
   const directory = join(parent, `${name}-chosen`);

@@ -1,11 +1,10 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { reserveUrl, testSeed } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { checkBoltFile } from "./check.ts";
 import { readBoltFile } from "./read.ts";
@@ -100,7 +99,7 @@ const VALUE = Buffer.alloc(256, 118);
 
 describe.skipIf(tools === undefined)("with a real etcd", () => {
   const workload = randomWorkload(testSeed());
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-boltfile-"));
+  const directory = scratchDirectory("boltfile");
   const written = join(directory, "written.snap");
   const saved = join(directory, "saved.snap");
   const dataDir = join(directory, "data");
@@ -141,7 +140,6 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
       etcd.kill("SIGTERM");
       await ended;
     }
-    rmSync(directory, { recursive: true, force: true });
   });
 
   test("status of a written snapshot is what its tool says", async () => {

@@ -1,6 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
@@ -16,14 +14,13 @@ const VALUES = [Buffer.alloc(2_000_000, "pod"), noise(2_000_000, 1), Buffer.allo
 const OPS = VALUES.map((value, i): Op => ({ bucket: "key", key: revisionKey(i, 0), value }));
 
 async function streamOf(engine: string, coding: Coding): Promise<Buffer> {
-  const directory = await mkdtemp(join(tmpdir(), "kvorum-codings-"));
+  const directory = scratchDirectory("codings");
   const store = await (await loadEngine(engine)).open({ directory });
   try {
     await store.commit(OPS);
     return await bytesOf(recordStream(await store.view(), coding));
   } finally {
     await store.close();
-    await rm(directory, { recursive: true });
   }
 }
 

@@ -1,6 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterEach, describe, expect, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
@@ -12,12 +10,10 @@ import { recordStream } from "./record-stream.ts";
 import { bytesOf, sourceOf } from "./test-stream.ts";
 import { writeBlocks } from "./write-blocks.ts";
 
-const directories: string[] = [];
 const stores: Backend[] = [];
 
 afterEach(async () => {
   for (const store of stores.splice(0)) await store.close();
-  for (const directory of directories.splice(0)) await rm(directory, { recursive: true });
 });
 
 /** Small records and large ones, which can be compressed and can't, in several buckets. */
@@ -28,8 +24,7 @@ const OPS = Array.from({ length: 3_000 }, (_, i): Op => {
 });
 
 async function filled(engine: string): Promise<Backend> {
-  const directory = await mkdtemp(join(tmpdir(), "kvorum-records-"));
-  directories.push(directory);
+  const directory = scratchDirectory("records");
   const chosen = engine === "memory" ? createMemoryEngine() : await loadEngine(engine);
   const store = await chosen.open({ directory });
   stores.push(store);

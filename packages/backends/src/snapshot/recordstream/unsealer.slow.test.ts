@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
@@ -41,8 +39,7 @@ const OPS: Op[] = [
 ];
 
 function newPlace(): { readonly directory: string } {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sealed-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("sealed");
   return { directory };
 }
 

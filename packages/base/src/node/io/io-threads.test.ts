@@ -1,19 +1,19 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { gunzipSync } from "node:zlib";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { fileSystemSuite } from "../../sim/test-file-system.ts";
+import { scratchDirectory } from "../../testing/index.ts";
 import { nodeFileSystem } from "../file-system.ts";
 import { loadFallocate } from "../native-calls.ts";
 import { fallocate, open, zlibCall } from "./blocking-calls.ts";
 import { useIoThreads } from "./io-threads.ts";
 import { SHARED_BYTES } from "./protocol.ts";
 
-const base = mkdtempSync(join(tmpdir(), "kvorum-io-"));
+const base = scratchDirectory("io");
 const workers = new Set<Worker>();
 const note = (worker: Worker) => workers.add(worker.once("exit", () => workers.delete(worker)));
 let release: () => void;
@@ -25,11 +25,10 @@ beforeAll(() => {
 afterAll(() => {
   release();
   process.off("worker", note);
-  rmSync(base, { recursive: true });
 });
 
 fileSystemSuite("nodeFileSystem in IO threads", async () => {
-  const directory = mkdtempSync(join(base, "case-"));
+  const directory = scratchDirectory("case");
   return { fs: nodeFileSystem, directory, cleanUp: async () => {} };
 });
 

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { scratchDirectory } from "../../testing/index.ts";
 import { systemTrustContext } from "./system-trust.ts";
 
 // No test can sign with one of Node's CAs, so this looks at what a context is given.
@@ -11,7 +11,7 @@ test.each([
   ["SSL_CERT_FILE", ["SSL_CERT_FILE"], 0],
   ["SSL_CERT_DIR", ["SSL_CERT_DIR"], 0],
 ])("with %s, whether Node's CAs are trusted", (_, names, times) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-trust-"));
+  const directory = scratchDirectory("trust");
   const paths = { SSL_CERT_DIR: directory, SSL_CERT_FILE: join(directory, "ca.pem") };
   writeFileSync(paths.SSL_CERT_FILE, rootCertificates[0]!);
   for (const [name, path] of Object.entries(paths)) {
@@ -24,7 +24,6 @@ test.each([
     vi.unstubAllEnvs();
     addRoots.mockRestore();
     addOthers.mockRestore();
-    rmSync(directory, { recursive: true });
   });
   systemTrustContext();
   expect(addRoots).toHaveBeenCalledTimes(times);

@@ -1,13 +1,12 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { LoopDisk } from "./loop-disk.ts";
 import { openPowerSwitch } from "./power-disk.ts";
 
 function scratch(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-switch-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("switch");
   return directory;
 }
 

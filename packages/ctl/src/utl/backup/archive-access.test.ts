@@ -1,13 +1,12 @@
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import type { Io } from "../../cli/io.ts";
 import { withWorkspace } from "./archive-access.ts";
 
 test("a workspace removes what killed commands have left, and nothing else", async () => {
-  const parent = mkdtempSync(join(tmpdir(), "kvorum-workspaces-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("workspaces");
   let said = "";
   const stderr = { isTerminal: false, write: (text: string) => (said += text) };
   const io = { stderr, interrupted: new AbortController().signal } as unknown as Io;

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { surveyMember } from "./member-files.ts";
 
 const isRoot = process.getuid?.() === 0;
@@ -9,8 +9,7 @@ if (!isRoot) console.log("skipped: only root can give files away");
 
 /** A member of user 4321 in `home/`, beside files of root and of another user. */
 function layOut() {
-  const top = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), "kvorum-member-files-")));
-  onTestFinished(() => fs.rmSync(top, { recursive: true }));
+  const top = fs.realpathSync(scratchDirectory("member-files"));
   const at = (path: string) => join(top, path);
   const member = ["engine.json", "db/deep/table", "snap/db"].map((n) => `home/data/member/${n}`);
   for (const file of [...member, "home/wal/0.wal", "home/disk/file", "root/file", "other/file"]) {

@@ -1,8 +1,7 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { etcdserverpb, v3electionpb, v3lockpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
@@ -68,7 +67,7 @@ let server: EmbeddedServer;
 let client: Client;
 
 beforeAll(async () => {
-  directory = await mkdtemp(join(tmpdir(), "kvorum-anonymous-"));
+  directory = scratchDirectory("anonymous");
   const flags = { "bcrypt-cost": "4" };
   server = await startEmbedded({ dataDir: join(directory, "data"), backend: "memory", flags });
   client = new Client(server.endpoints[0]!, credentials.createInsecure());
@@ -81,7 +80,6 @@ beforeAll(async () => {
 afterAll(async () => {
   client?.close();
   await server?.stop();
-  await rm(directory, { recursive: true, force: true });
 });
 
 function request({ method }: (typeof calls)[number], fields = FIELDS[method.name]): object {

@@ -1,7 +1,7 @@
-import { mkdtemp, readdir, readFile, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { startEmbedded } from "../../embed.ts";
 
 const SECRET = "open-sesame";
@@ -28,8 +28,7 @@ const REQUESTS: readonly (readonly [path: string, body: object, status: number])
 ];
 
 test("no request leaves a clear password in the data directory or in a log line", async () => {
-  const directory = await mkdtemp(join(tmpdir(), "kvorum-passwords-"));
-  onTestFinished(() => rm(directory, { recursive: true, force: true }));
+  const directory = scratchDirectory("passwords");
   const lines: unknown[] = [];
   const server = await startEmbedded({
     dataDir: directory,

@@ -1,8 +1,8 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Client, credentials } from "@grpc/grpc-js";
 import { apiError, etcdserverpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Store } from "@kvorum/mvcc";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
@@ -61,8 +61,7 @@ async function watch(name: string, token?: string) {
 
 /** Starts a member with authentication off. ann may read a/ and b/, by a role for each. */
 async function start(kind: string): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-revoked-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("revoked");
   writeFileSync(join(directory, "key"), "k".repeat(32));
   const jwt = `jwt,sign-method=HS256,priv-key=${join(directory, "key")}`;
   const flags = { "bcrypt-cost": "4", "auth-token": kind === "jwt" ? jwt : "simple" };

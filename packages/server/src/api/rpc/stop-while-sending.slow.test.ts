@@ -1,17 +1,15 @@
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { type ClientHttp2Stream, connect, type IncomingHttpHeaders } from "node:http2";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
-import { afterAll, expect, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test, vi } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
 const VALUE_BYTES = 1_000_000;
 const VALUES = 12;
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-stop-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = scratchDirectory("stop");
 
 /** Sends one message on a call of its own, and reads nothing of the response. */
 function ask(server: EmbeddedServer, path: string, message: Uint8Array) {

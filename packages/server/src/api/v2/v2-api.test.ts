@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
@@ -120,7 +118,7 @@ describe("the v2 API", () => {
 describe("a member that stops", () => {
   it("ends watches, and refuses changes without a fault", async () => {
     const faults: string[] = [];
-    const dataDir = mkdtempSync(join(tmpdir(), "kvorum-v2-"));
+    const dataDir = scratchDirectory("v2");
     const stopping = await startEmbedded({
       dataDir,
       flags: { "enable-v2": "true" },
@@ -141,7 +139,6 @@ describe("a member that stops", () => {
     await stopped;
     isOver = true;
     await writes;
-    rmSync(dataDir, { recursive: true });
     expect(faults).toEqual([]);
   });
 });

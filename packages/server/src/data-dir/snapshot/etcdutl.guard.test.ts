@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { BUCKETS, loadEngine } from "@kvorum/backends";
 import { readBoltFile } from "@kvorum/backends/boltfile";
 import { createPrng } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeAll, describe, expect, test } from "vitest";
 import { readWal } from "../wal/read-wal.ts";
 import { restoreSnapshot } from "./restore-snapshot.ts";
 import { saveSnapshot } from "./save-snapshot.ts";
@@ -36,13 +36,11 @@ describe.skipIf(etcdutl === undefined)("beside etcdutl snapshot restore", () => 
   const initialCluster = `a=http://127.0.0.1:22480,b=${peer}`;
 
   beforeAll(async () => {
-    directory = mkdtempSync(join(tmpdir(), "kvorum-restore-"));
+    directory = scratchDirectory("restore");
     file = join(directory, "saved.snap");
     const backend = await openFilled(lastingEngine(), someOps(createPrng(11), 3_000));
     writeFileSync(file, await collect(await saveSnapshot(await backend.view())));
   });
-
-  afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
   test.each([0, 700])("the content and the log are the same, bumped by %i", async (bump) => {
     const theirs = join(directory, `etcd-${bump}`);

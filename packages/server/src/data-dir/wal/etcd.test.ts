@@ -1,8 +1,8 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findEtcd } from "../../testing/find-etcd.ts";
@@ -27,7 +27,7 @@ const TAG_OF_TYPE = 0x08;
 const fs = nodeFileSystem;
 
 describe.skipIf(command === undefined)("with a real etcd", () => {
-  const base = mkdtempSync(join(tmpdir(), "kvorum-wal-"));
+  const base = scratchDirectory("wal");
   const dataDir = join(base, "s1.etcd");
   const member = join(dataDir, "member");
   const directory = join(member, "wal");
@@ -41,7 +41,6 @@ describe.skipIf(command === undefined)("with a real etcd", () => {
 
   afterAll(async () => {
     await etcd?.stop();
-    rmSync(base, { recursive: true, force: true });
   });
 
   test("its log is read whole", async () => {

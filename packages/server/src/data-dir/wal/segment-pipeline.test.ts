@@ -1,9 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { reserveSpace } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { SegmentPipeline } from "./segment-pipeline.ts";
 
 const segmentBytes = 4 << 20;
@@ -11,8 +10,7 @@ const segmentBytes = 4 << 20;
 /** What the prepared segment takes of the disk. */
 async function preparedBytes(reserve = reserveSpace): Promise<number> {
   const fs = { ...nodeFileSystem, reserveSpace: reserve };
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-segments-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("segments");
   const pipeline = new SegmentPipeline({ fs, directory, segmentBytes, isDurable: true });
   const { file, path } = await pipeline.take();
   await file.close();

@@ -1,8 +1,8 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { MemoryFileSystem } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import type { StorageError } from "../storage-error.ts";
 import { hasWal, readValidSnapshots, readWal } from "./read-wal.ts";
@@ -236,25 +236,21 @@ describe("large and many entries", () => {
   });
 
   test("on the machine's own file system, over several segments", async () => {
-    const base = mkdtempSync(join(tmpdir(), "kvorum-wal-"));
-    try {
-      const directory = join(base, "wal");
-      const options = { fs: nodeFileSystem, directory, segmentBytes: 20_000 };
-      const wal = await Wal.create({ ...options, metadata: METADATA });
-      const all = makeEntries(1, 600);
-      for (let i = 0; i < 600; i += 20) {
-        await wal.append(hardState(i), all.slice(i, i + 20), SYNC);
-      }
-      expect(readdirSync(directory)).toContain("0000000000000001-0000000000000119.wal");
-      await wal.close();
-      expect(readdirSync(directory).filter((name) => !name.endsWith(".wal"))).toEqual([]);
-      const opened = await Wal.open({ ...options, snapshot: START });
-      expect(texts(opened.entries)).toEqual(texts(all));
-      await opened.wal.append(undefined, makeEntries(601, 1), SYNC);
-      await opened.wal.close();
-    } finally {
-      rmSync(base, { recursive: true });
+    const base = scratchDirectory("wal");
+    const directory = join(base, "wal");
+    const options = { fs: nodeFileSystem, directory, segmentBytes: 20_000 };
+    const wal = await Wal.create({ ...options, metadata: METADATA });
+    const all = makeEntries(1, 600);
+    for (let i = 0; i < 600; i += 20) {
+      await wal.append(hardState(i), all.slice(i, i + 20), SYNC);
     }
+    expect(readdirSync(directory)).toContain("0000000000000001-0000000000000119.wal");
+    await wal.close();
+    expect(readdirSync(directory).filter((name) => !name.endsWith(".wal"))).toEqual([]);
+    const opened = await Wal.open({ ...options, snapshot: START });
+    expect(texts(opened.entries)).toEqual(texts(all));
+    await opened.wal.append(undefined, makeEntries(601, 1), SYNC);
+    await opened.wal.close();
   });
 });
 

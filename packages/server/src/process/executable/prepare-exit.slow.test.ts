@@ -1,12 +1,10 @@
 import { execFileSync, spawn, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 
 const MODULE = new URL("./prepare-exit.ts", import.meta.url).href;
-const directory = mkdtempSync(join(tmpdir(), "kvorum-exit-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory("exit");
 
 /** Who opens it to read waits for a writer, for ever, and can't be called back. */
 const pipe = join(directory, "pipe");

@@ -1,13 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { DgramSocket } from "node-unix-socket";
-import { afterAll, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Logger } from "../../shared/observe/logger.ts";
 import { openServiceManager } from "./service-manager.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-notify-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory("notify");
 
 function fakeLogger() {
   const write = vi.fn();

@@ -1,15 +1,7 @@
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { HeldPort } from "./held-port.ts";
 import { testPort } from "./testing/test-port.ts";
@@ -18,12 +10,11 @@ let directory: string;
 let path: string;
 const open: HeldPort[] = [];
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "kvorum-socket-"));
+  directory = scratchDirectory("socket");
   path = join(directory, "s");
 });
 afterEach(() => {
   for (const port of open.splice(0)) port.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function listen(): Promise<HeldPort> {

@@ -1,13 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "../../embed.ts";
 import { AuthRecords } from "../../state-machine/auth/auth-records.ts";
 
 test("a start names a stored alarm, and stored peer URLs that differ from those given", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "kvorum-stored-"));
-  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const dataDir = scratchDirectory("stored");
   async function warningsOf(peerUrl: string, alarm?: object): Promise<string> {
     const lines: string[] = [];
     const flags = { "initial-advertise-peer-urls": peerUrl };

@@ -1,11 +1,11 @@
 import { once } from "node:events";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, utimesSync } from "node:fs";
+import { copyFileSync, readFileSync, rmSync, utimesSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, createServer as createTlsServer } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { MessageType } from "@kvorum/raft";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import type { TlsConfig } from "../../shared/config/config.ts";
@@ -43,11 +43,10 @@ const NO_NAMES: HostResolver = { namesOf: async () => [], addressesOf: async () 
 const cluster = new TestCluster();
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "kvorum-peer-tls-"));
+  directory = scratchDirectory("peer-tls");
 });
 afterEach(async () => {
   await cluster.stop();
-  rmSync(directory, { recursive: true });
 });
 
 async function start(

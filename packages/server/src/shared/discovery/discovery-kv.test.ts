@@ -1,8 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import type { ClientOptions } from "@kvorum/client";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type RunningNode, startNode } from "../../process/serve/start-node.ts";
@@ -17,7 +17,7 @@ let node: RunningNode;
 
 /** A whole node on the memory engine, as the discovery service. */
 beforeAll(async () => {
-  directory = mkdtempSync(join(tmpdir(), "kvorum-discovery-"));
+  directory = scratchDirectory("discovery");
   const peer = "http://127.0.0.1:1";
   const parsed = parseConfig({
     argv: [
@@ -46,7 +46,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await node?.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 function kvOf(options: Partial<ClientOptions> = {}): Promise<DiscoveryKv> {

@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { DgramSocket } from "node-unix-socket";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Journal } from "./journal.ts";
@@ -13,8 +13,7 @@ const line = (level: string, msg = "ü") =>
   `${JSON.stringify({ level, ts: "t", caller: "serve/a.js:1", msg })}\n`;
 
 function socketPath(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-journal-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("journal");
   return join(directory, "socket");
 }
 

@@ -1,9 +1,9 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { Clock } from "@kvorum/base";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeEach, describe, expect, it } from "vitest";
 import type { LoggingConfig } from "../config/config.ts";
 import { createLogger } from "./logger.ts";
 
@@ -88,10 +88,7 @@ describe("a line of the log", () => {
 describe("log files", () => {
   let directory: string;
   beforeEach(() => {
-    directory = mkdtempSync(join(tmpdir(), "kvorum-log-"));
-  });
-  afterEach(() => {
-    rmSync(directory, { recursive: true });
+    directory = scratchDirectory("log");
   });
 
   const rotation = {

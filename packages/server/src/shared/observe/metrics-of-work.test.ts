@@ -1,12 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 
 const SNAPSHOT_COUNT = 10;
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-metrics-"));
+const directory = scratchDirectory("metrics");
 let server: EmbeddedServer;
 
 beforeAll(async () => {
@@ -18,7 +17,6 @@ beforeAll(async () => {
 });
 afterAll(async () => {
   await server?.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");

@@ -1,22 +1,21 @@
 import { execFileSync } from "node:child_process";
-import { closeSync, constants, mkdtempSync, openSync, readSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, constants, openSync, readSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defaultLogging } from "../config/log-config.ts";
 import { observeLimits } from "./limits.ts";
 import { descriptorSink, openSinks } from "./open-sinks.ts";
 
 test("a reader that stands still is waited for once, and then gets whole lines again", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sink-"));
+  const directory = scratchDirectory("sink");
   execFileSync("mkfifo", [join(directory, "pipe")]);
   const pipe = openSync(join(directory, "pipe"), constants.O_RDWR | constants.O_NONBLOCK);
   const wait = vi.spyOn(Atomics, "wait");
   onTestFinished(() => {
     wait.mockRestore();
     closeSync(pipe);
-    rmSync(directory, { recursive: true });
   });
   const sink = descriptorSink(pipe);
   for (let i = 0; i < 10; i++) sink.write(`${"x".repeat(2_000_000)}\n`);
@@ -30,8 +29,7 @@ test("a reader that stands still is waited for once, and then gets whole lines a
 const ROTATION = { maxSizeBytes: 1, maxAgeMs: 0, maxBackups: 0, localTime: false, compress: false };
 
 test.each([undefined, ROTATION])("a named pipe needs no reader, with rotation %j", (rotation) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sink-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("sink");
   const path = join(directory, "pipe");
   execFileSync("mkfifo", [path]);
   const sink = openSinks({ ...defaultLogging, outputs: [path], rotation }, nodeClock)[0]!;

@@ -1,14 +1,13 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test, vi } from "vitest";
 import { RotatingFile } from "./rotating-file.ts";
 
 test.each(["logs", "logs/a.log"])("the log goes on in a new file after %s was removed", (gone) => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rotating-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rotating");
   const path = join(directory, "logs/a.log");
   const rotation = {
     maxSizeBytes: 10,
@@ -26,8 +25,7 @@ test.each(["logs", "logs/a.log"])("the log goes on in a new file after %s was re
 });
 
 test("old files are put in order at the start, and all keep the rights of the log", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rotating-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("rotating");
   const [old, recent] = ["a-2020-01-01T00-00-00.000.log", "a-2999-01-01T00-00-00.000.log"];
   for (const name of ["a.log", old, recent])
     writeFileSync(join(directory, name), "line\n", { mode: 0o640 });

@@ -1,13 +1,13 @@
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { readFileSync, rmSync, statSync } from "node:fs";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ConnectionOptions, connect } from "node:tls";
 import { lockDirectory } from "@kvorum/backends";
 import { MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeEach, describe, expect, it } from "vitest";
 import type { TlsConfig } from "../config/config.ts";
 import { parseListenUrls } from "../config/listen-url.ts";
 import type { LogFields } from "../observe/logger.ts";
@@ -36,10 +36,9 @@ const DAY_MS = 86_400_000;
 let dataDir: string;
 let lines: { level: string; message: string; fields: LogFields | undefined }[];
 beforeEach(() => {
-  dataDir = mkdtempSync(join(tmpdir(), "kvorum-auto-tls-"));
+  dataDir = scratchDirectory("auto-tls");
   lines = [];
 });
-afterEach(() => rmSync(dataDir, { recursive: true }));
 
 function settle(config: TlsConfig, urls: readonly string[], more: Partial<AutoTlsOptions> = {}) {
   const parsed = parseListenUrls(urls);

@@ -1,9 +1,9 @@
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DetailedPeerCertificate } from "node:tls";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { ClientIdentityCheck } from "./client-identity.ts";
 import { MUTUAL_TLS, tlsFile } from "./testing/test-tls.ts";
 
@@ -15,8 +15,7 @@ const [FIRST_REVOKED, MIDDLE_REVOKED, ANOTHER_OF_ROOT, OF_SIBLING] = blocksOf("t
 
 /** @param certificates from the leaf to the root */
 function refusalOf(certificates: string[], lists: string[]): string | undefined {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-crl-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("crl");
   const crlFile = join(directory, "crl");
   writeFileSync(crlFile, lists.join(""));
   const chain = certificates.map(

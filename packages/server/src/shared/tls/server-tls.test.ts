@@ -1,17 +1,10 @@
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
-import {
-  copyFileSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  utimesSync,
-  writeFileSync,
-} from "node:fs";
+import { copyFileSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect as connectPlain } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ConnectionOptions, connect, type Server } from "node:tls";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import type { TlsConfig } from "../config/config.ts";
 import { parseListenUrl } from "../config/listen-url.ts";
@@ -47,11 +40,10 @@ function recorder(): { readonly logger: Logger; readonly lines: Line[] } {
 const open: Server[] = [];
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "kvorum-tls-"));
+  directory = scratchDirectory("tls");
 });
 afterEach(() => {
   for (const server of open.splice(0)) server.close();
-  rmSync(directory, { recursive: true });
 });
 
 async function serve(

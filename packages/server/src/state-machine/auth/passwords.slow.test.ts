@@ -1,10 +1,9 @@
 import { execFile } from "node:child_process";
 import { pbkdf2 } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { intoThreads } from "@kvorum/base/testing";
+import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { hashNow, Passwords } from "./passwords.ts";
 
@@ -73,8 +72,7 @@ test("they don't wait for Node's thread pool, nor does the pool for them", async
 });
 
 test("a library that can't be loaded is not taken for a wrong password", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-passwords-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("passwords");
   const preload = join(directory, "short.cjs");
   const refuse = 'require("module").prototype.require = () => { throw new Error("EMFILE"); };';
   const inThreads = `if (!require("worker_threads").isMainThread) ${refuse}`;
@@ -88,7 +86,7 @@ test("a library that can't be loaded is not taken for a wrong password", async (
 });
 
 test("a library that can't be loaded is reported with the system's reason", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-bcrypt-"));
+  const directory = scratchDirectory("bcrypt");
   const binary = join(directory, "broken.node");
   writeFileSync(binary, "no binary");
   vi.stubEnv("NAPI_RS_NATIVE_LIBRARY_PATH", binary);
@@ -96,7 +94,6 @@ test("a library that can't be loaded is reported with the system's reason", asyn
   onTestFinished(() => {
     own.close();
     vi.unstubAllEnvs();
-    rmSync(directory, { recursive: true });
   });
   await expect(own.hash("secret")).rejects.toThrow(/library @node-rs\/bcrypt: .*broken\.node/);
 });

@@ -1,5 +1,4 @@
-import { mkdtemp, open, readdir, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
 import { type Backend, loadEngine, MemoryDisk } from "@kvorum/backends";
@@ -7,6 +6,7 @@ import { ChunkMemory } from "@kvorum/backends/boltfile";
 import { endMark, writePieces } from "@kvorum/backends/filestream";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeFileSystem as fs, nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { encodeRevisionKey, verifiedView } from "@kvorum/mvcc";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.ts";
@@ -33,7 +33,7 @@ let leader: Member;
 const members: Member[] = [];
 
 beforeEach(async () => {
-  path = await mkdtemp(join(tmpdir(), "kvorum-files-"));
+  path = scratchDirectory("files");
   dataDir = await openDataDir({ fs, dataDir: join(path, "follower"), engine: engine.name });
   received = new ReceivedStores({ fs, engine, dataDir, warn: expect.fail }, 0);
   const directory = join(path, "db");
@@ -47,7 +47,6 @@ afterEach(async () => {
   }
   await received.close();
   await dataDir.release();
-  await rm(path, { recursive: true });
 });
 
 type Member = OpenedStore & { readonly log: () => string };

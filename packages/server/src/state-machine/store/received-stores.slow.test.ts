@@ -1,5 +1,4 @@
-import { mkdir, mkdtemp, readdir, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { mkdir, readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { mvccpb } from "@kvorum/api";
 import {
@@ -13,6 +12,7 @@ import {
 import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
 import { bigintToBytes, utf8 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.ts";
 import { writePosition } from "../../data-dir/position.ts";
@@ -38,7 +38,7 @@ let leader: Backend;
 const open: ReceivedStores[] = [];
 
 beforeEach(async () => {
-  path = await mkdtemp(join(tmpdir(), "kvorum-received-"));
+  path = scratchDirectory("received");
   const engine = await loadEngine("lmdb");
   dataDir = await openDataDir({ fs: nodeFileSystem, dataDir: path, engine: engine.name });
   context = { fs: nodeFileSystem, engine, dataDir, warn: expect.fail };
@@ -47,7 +47,6 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const stores of open.splice(0)) await stores.close();
   await dataDir.release();
-  await rm(path, { recursive: true });
 });
 
 function receiver(): ReceivedStores {

@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
 import {
   type Backend,
@@ -15,6 +12,7 @@ import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
 import { byteSourceOf, recordStream } from "@kvorum/backends/recordstream";
 import { MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "@kvorum/mvcc";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { summarizeStore } from "../../boot/read-store.ts";
@@ -80,8 +78,7 @@ const DAMAGES: readonly Op[] = [
 
 describe.each(["lmdb", "leveldb?values=zstd", "sqlite", "memory"])("on %s", (name) => {
   async function filledStore(): Promise<OpenedStore> {
-    const path = mkdtempSync(join(tmpdir(), "kvorum-digest-"));
-    onTestFinished(() => rmSync(path, { recursive: true }));
+    const path = scratchDirectory("digest");
     return filled(await (await loadEngine(name)).open({ directory: path }));
   }
 

@@ -1,7 +1,6 @@
-import { fstatSync, mkdtempSync, renameSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { fstatSync, renameSync, statSync } from "node:fs";
 import { createPrng, SimulatedClock } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { revisionKey } from "@kvorum/conformance";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import type { FastBackend } from "../../../port/fast-paths.ts";
@@ -19,7 +18,7 @@ import { TableFiles } from "./table-files.ts";
 import type { LiveTable } from "./version-edit.ts";
 
 const RECORDS = 3_000;
-const directory = mkdtempSync(join(tmpdir(), "kvorum-hints-"));
+const directory = scratchDirectory("hints");
 const files = new TableFiles(directory);
 const keyOf = (i: number) => Buffer.from(revisionKey(2 * i, 0));
 let tables: LiveTable[];
@@ -40,7 +39,6 @@ beforeAll(async () => {
 });
 afterAll(() => {
   files.close();
-  rmSync(directory, { recursive: true });
 });
 
 test("a search of the stored index finds the blocks that one of its entries does", () => {

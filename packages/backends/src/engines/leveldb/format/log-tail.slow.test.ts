@@ -1,18 +1,9 @@
-import {
-  cpSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import type { Op } from "../../../port/port.ts";
 import { engine } from "../engine.ts";
 import { FIRST_KEY } from "../key-codec.ts";
@@ -22,7 +13,7 @@ import { BLOCK_BYTES } from "./log-format.ts";
 const seed = testSeed();
 const random = createPrng(seed);
 const PAGE_BYTES = 4_096;
-const parent = mkdtempSync(join(tmpdir(), "kvorum-log-tail-"));
+const parent = scratchDirectory("log-tail");
 /** The files of a store that is still open: what a kill would leave, with four commits in the log. */
 const killed = join(parent, "killed");
 /** The records of each; the last one takes many blocks, the others share one. */
@@ -47,7 +38,6 @@ beforeAll(async () => {
   cpSync(source, killed, { recursive: true });
   await store.close();
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("a last commit of which any pages are lost is dropped as a whole", async () => {
   for (let round = 0; round < 8; round++) {

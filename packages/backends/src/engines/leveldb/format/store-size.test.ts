@@ -1,12 +1,11 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { engine } from "../engine.ts";
 
 test("LevelDB's notes of a long life don't count for the quota", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-leveldb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("leveldb");
   await (await engine.open({ directory })).close();
   writeFileSync(join(directory, "LOG"), Buffer.alloc(1 << 20));
   const store = await engine.open({ directory });

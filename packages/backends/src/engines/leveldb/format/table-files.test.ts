@@ -1,11 +1,10 @@
-import { mkdtempSync, readSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { TableFiles } from "./table-files.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-table-files-"));
-afterAll(() => rmSync(directory, { recursive: true }));
+const directory = scratchDirectory("table-files");
 
 test("a view reads any number of tables with few descriptors", () => {
   const numbers = Array.from({ length: 200 }, (_, i) => i + 1);

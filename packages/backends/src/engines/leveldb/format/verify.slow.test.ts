@@ -1,17 +1,9 @@
-import {
-  copyFileSync,
-  cpSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { copyFileSync, cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import type { Op, ScanRange } from "../../../port/port.ts";
 import { serveVerification } from "../../../shared/scan/serve-verification.ts";
 import { engine } from "../engine.ts";
@@ -25,7 +17,7 @@ import { verifyLogs } from "./verify-logs.ts";
 import { verifyTables } from "./verify-tables.ts";
 import type { LiveFiles } from "./version-edit.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-verify-"));
+const parent = scratchDirectory("verify");
 const source = join(parent, "source");
 
 /** The files of a store that is still open: what a kill would leave, with commits in the log. */
@@ -50,7 +42,6 @@ beforeAll(async () => {
   await store.close();
   live = (await readLiveFiles(killed))!;
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("whole files pass", async () => {
   expect(filesEnding(".ldb").length).toBeGreaterThan(0);
@@ -72,7 +63,7 @@ test("what isn't live may be damaged: the rest of a compaction that was cut shor
 
 /** Opens a copy of the killed store, since recovery changes the files, and expects whole commits. */
 async function expectCommits(count: number): Promise<void> {
-  const directory = mkdtempSync(join(parent, "recovered-"));
+  const directory = scratchDirectory("recovered");
   cpSync(killed, directory, { recursive: true });
   const store = await engine.open({ directory });
   try {

@@ -1,21 +1,13 @@
-import {
-  appendFileSync,
-  cpSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "@kvorum/base/checksum";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeAll, expect, test } from "vitest";
 import { engine } from "../engine.ts";
 import { fragmentOf, mask } from "./test-log.ts";
 import { readVarint } from "./varint.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-format-"));
+const parent = scratchDirectory("format");
 const source = join(parent, "source");
 
 beforeAll(async () => {
@@ -25,7 +17,6 @@ beforeAll(async () => {
   await store.commit([{ bucket: "lease", key: Buffer.of(2), value: Buffer.alloc(100) }]);
   await store.close();
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test.each([
   ["a field of the manifest", "has a field 10", addToManifest(Buffer.of(10, 0))],

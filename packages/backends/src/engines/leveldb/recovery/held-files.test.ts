@@ -1,16 +1,8 @@
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { View } from "../../../port/port.ts";
 import { engine } from "../engine.ts";
 import { Manifest } from "../format/manifest.ts";
@@ -20,8 +12,7 @@ import { LEVELDB_REPLACED_BYTES_MAX } from "../limits.ts";
 import { openStore } from "../open-store.ts";
 import { type HeldFiles, holdFiles } from "./held-files.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-held-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("held");
 
 test("a key has its newest value while views are open and its tables are compacted", async () => {
   const store = await engine.open({ directory: join(parent, "engine") });

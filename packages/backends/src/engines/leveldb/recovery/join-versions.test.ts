@@ -1,8 +1,8 @@
-import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, cpSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { writeSealed } from "../../../shared/checksum/record-checksum.ts";
 import { engine } from "../engine.ts";
 import { logRecords } from "../format/log-format.ts";
@@ -15,7 +15,7 @@ import { LEVELDB_TABLE_BYTES } from "../limits.ts";
 import { openStore } from "../open-store.ts";
 import { partedKeys } from "./join-versions.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-parted-"));
+const parent = scratchDirectory("parted");
 /** A store with four versions of one key in two tables of a level, as snapshots have left it. */
 const parted = join(parent, "parted");
 const KEY = Buffer.from("consistent_index");
@@ -39,7 +39,6 @@ beforeAll(async () => {
   await store.compactRange(FIRST_KEY, LAST_KEY);
   await store.close();
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("versions that are parted over tables are found and joined when a store is opened", async () => {
   const directory = copyOf(parted, "latent");

@@ -1,6 +1,6 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { ClassicLevel } from "classic-level";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Op } from "../../../port/port.ts";
@@ -21,8 +21,7 @@ async function life(directory: string, ...ops: Op[]): Promise<void> {
 const logOf = (directory: string) => readdirSync(directory).find((name) => name.endsWith(".log"))!;
 
 test("the older of two logs is not lost when LevelDB fails to read it", async () => {
-  const parent = mkdtempSync(join(tmpdir(), "kvorum-redo-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("redo");
   const [source, directory] = [join(parent, "source"), join(parent, "store")];
   await life(source, change("gone", "0"), change("over", "0"));
   await life(source, change("old", "1"), change("both", "1"), change("gone"), change("over", "1"));

@@ -1,8 +1,8 @@
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { engine } from "../engine.ts";
 import { readLiveFiles } from "../format/read-live-files.ts";
 import type { StoredRange } from "../format/record-cursor.ts";
@@ -14,7 +14,7 @@ import { StoreView } from "../thread/store-view.ts";
 import { linkTables, releaseLinks, removeLinks } from "./table-links.ts";
 import { UnverifiedTables } from "./unverified-tables.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-unverified-"));
+const parent = scratchDirectory("unverified");
 const directory = join(parent, "store");
 const COMMITS = 30;
 let tables: LiveTable[];
@@ -32,7 +32,6 @@ beforeAll(async () => {
   await store.close();
   tables = [...(await readLiveFiles(directory))!.tables.values()];
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("a key is known to be right when its own blocks are whole, whatever else is damaged", async () => {
   await damaged(async (path) => {

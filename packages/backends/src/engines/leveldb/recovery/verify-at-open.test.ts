@@ -1,11 +1,10 @@
-import { mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { engine } from "../engine.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-missing-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("missing");
 
 test("a missing table is corruption", async () => {
   const directory = join(parent, "table");

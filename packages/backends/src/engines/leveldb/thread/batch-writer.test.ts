@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { packOps } from "../../../shared/commit/packed-ops.ts";
 import { storedKey } from "../key-codec.ts";
@@ -9,11 +7,10 @@ import { openStore } from "../open-store.ts";
 import { BatchWriter } from "./batch-writer.ts";
 
 test("commits share one batch, which forgets each of them and is given up once huge ones have ended", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-batch-"));
+  const directory = scratchDirectory("batch");
   const store = await openStore(directory);
   onTestFinished(async () => {
     await store.close();
-    rmSync(directory, { recursive: true });
   });
   const made = vi.spyOn(store, "batch");
   const writer = new BatchWriter(store, "plain");

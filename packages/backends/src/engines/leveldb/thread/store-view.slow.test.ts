@@ -1,21 +1,11 @@
 import { createHash } from "node:crypto";
-import {
-  closeSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-  writeSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readdirSync, readFileSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
 import { ClassicLevel } from "classic-level";
-import { afterAll, afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { writeSealed } from "../../../shared/checksum/record-checksum.ts";
 import { BatchMemory } from "../../../shared/scan/batch-memory.ts";
 import { Manifest } from "../format/manifest.ts";
@@ -29,7 +19,6 @@ const seed = testSeed();
 const random = createPrng(seed);
 /** Values are parts of it. */
 const material = noise(60_000, seed);
-const parent = mkdtempSync(join(tmpdir(), "kvorum-view-"));
 let directory: string;
 let store: LeveldbStore;
 let manifest: Manifest | undefined;
@@ -37,12 +26,11 @@ let manifest: Manifest | undefined;
 let model: Map<string, string>;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(parent, "store-"));
+  directory = scratchDirectory("store");
   store = await openStore(directory);
   model = new Map();
 });
 afterEach(closeStore);
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("a scan of the files agrees with a model after any workload", async () => {
   for (let round = 0; round < 20; round++) {

@@ -1,12 +1,7 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { engine } from "../engine.ts";
-
-const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-exit-"));
-afterAll(() => rmSync(parent, { recursive: true }));
 
 /** A program that ends soon after its thread has begun the first of some long commits. */
 const program = (end: string) => `(async () => {
@@ -25,7 +20,7 @@ test.each([
   ["process.exit(7)", 7],
   ["throw new Error()", 1],
 ])("a program ends by %s within a commit", (end, status) => {
-  const directory = mkdtempSync(join(parent, "store-"));
+  const directory = scratchDirectory("store");
   const options = { timeout: 60_000, killSignal: "SIGKILL" } as const;
   const child = spawnSync(process.execPath, ["--eval", program(end), directory], options);
   expect([child.status, child.signal]).toEqual([status, null]);
@@ -34,7 +29,7 @@ test.each([
 test("stores share one listener for that, which goes with the last", async () => {
   const before = process.listenerCount("exit");
   const stores = await Promise.all(
-    [1, 2].map(() => engine.open({ directory: mkdtempSync(join(parent, "store-")) })),
+    [1, 2].map(() => engine.open({ directory: scratchDirectory("store") })),
   );
   const op = { bucket: "key", key: Buffer.from("k"), value: Buffer.from("v") } as const;
   for (const store of stores) await store.commit([op]);

@@ -1,9 +1,7 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { engine } from "../engine.ts";
 
 const PROGRAM = `
@@ -18,8 +16,7 @@ for (let i = 0; i < 3; i++) {
 
 // Before 3.5.9 the library wrote the text of this error beyond its memory, once the numbers in it were long.
 test("a long write that the system refuses outright leaves the process whole", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-refused-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("refused");
   const store = await engine.open({ directory });
   await store.commit([{ bucket: "key", key: revisionKey(1, 0), value: noise(12_000_000, 1) }]);
   await store.close();

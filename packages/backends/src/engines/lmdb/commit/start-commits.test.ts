@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { engine } from "../engine.ts";
 
@@ -25,9 +23,9 @@ const ops = [{ bucket: "key", key, value: key }] as const;
 
 async function openStore(warn: (message: string) => void) {
   Object.assign(refusals, { left: 0, lateLeft: 0, lateError: "Cannot find native binding" });
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-threads-"));
+  const directory = scratchDirectory("threads");
   const store = await engine.open({ directory, warn });
-  onTestFinished(() => store.close().finally(() => rmSync(directory, { recursive: true })));
+  onTestFinished(() => store.close());
   return store;
 }
 

@@ -1,14 +1,12 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import type { Op } from "../../../port/port.ts";
 import { engine } from "../engine.ts";
 
 async function open() {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-ops-"));
+  const directory = scratchDirectory("lmdb-ops");
   const backend = await engine.open({ directory });
-  onTestFinished(() => backend.close().then(() => rmSync(directory, { recursive: true })));
+  onTestFinished(() => backend.close());
   return backend;
 }
 

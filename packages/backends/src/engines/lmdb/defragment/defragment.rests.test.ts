@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { writeFileSync } from "node:fs";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Work } from "../commit/messages.ts";
 import { copyFile, dataFile } from "../data-file.ts";
@@ -10,13 +9,12 @@ import { LMDB_COPY_STEP_BYTES, LMDB_COPY_URGENT_BYTES } from "../limits.ts";
 import { type DefragmentHost, defragment } from "./defragment.ts";
 
 test("a defragmentation rests after each step, unless commits have made it large", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-rests-"));
+  const directory = scratchDirectory("rests");
   const environment = openEnvironment(dataFile(directory, 1));
   const after = vi.spyOn(nodeClock, "after");
   onTestFinished(async () => {
     after.mockRestore();
     await environment.root.close();
-    rmSync(directory, { recursive: true });
   });
   const steps = [LMDB_COPY_STEP_BYTES, LMDB_COPY_URGENT_BYTES + 1, LMDB_COPY_STEP_BYTES, 1];
   const restsBefore: number[] = [];

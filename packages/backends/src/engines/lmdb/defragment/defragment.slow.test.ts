@@ -1,7 +1,6 @@
 import { execFileSync } from "node:child_process";
 import {
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -10,11 +9,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, onTestFinished, type TestContext, test, vi } from "vitest";
+import { expect, onTestFinished, type TestContext, test, vi } from "vitest";
 import {
   type Backend,
   BackendError,
@@ -26,8 +25,7 @@ import { engine } from "../engine.ts";
 import { openEnvironment } from "../environment.ts";
 import { StoreCopy } from "./store-copy.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-defragment-"));
-afterAll(() => rmSync(parent, { recursive: true, force: true }));
+const parent = scratchDirectory("lmdb-defragment");
 
 const RECORDS = 8_000;
 const put = (number: number): Op => {

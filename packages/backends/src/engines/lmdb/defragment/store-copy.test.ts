@@ -1,10 +1,9 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng, type Prng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BUCKETS, type Op } from "../../../port/port.ts";
 import { packOps } from "../../../shared/commit/packed-ops.ts";
 import { writeOps } from "../commit/write-ops.ts";
@@ -14,8 +13,7 @@ import { LMDB_COPY_STEP_BYTES } from "../limits.ts";
 import { StoreCopy } from "./store-copy.ts";
 
 const seed = testSeed();
-const directory = mkdtempSync(join(tmpdir(), "kvorum-store-copy-"));
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
+const directory = scratchDirectory("store-copy");
 
 const STEP_BYTES = 20_000;
 

@@ -1,18 +1,17 @@
 import { createHash } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BatchMemory } from "../../../shared/scan/batch-memory.ts";
 import { PackedBatch } from "../../../shared/scan/packed-batch.ts";
 import { engine } from "../engine.ts";
 import { HEAD_BYTES, storedKey } from "../key-codec.ts";
 import { FileView } from "./file-view.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-view-"));
+const directory = scratchDirectory("lmdb-view");
 const file = join(directory, "data.000001.mdb");
-afterAll(() => rmSync(directory, { recursive: true }));
 
 test("a long key whose head is damaged where it is stored is found", async () => {
   const key = noise(2 * HEAD_BYTES, 1);

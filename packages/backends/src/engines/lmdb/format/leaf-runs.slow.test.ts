@@ -1,10 +1,9 @@
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Op } from "../../../port/port.ts";
 import { READ_AHEAD_PAGES_MAX } from "../../../shared/limits.ts";
 import { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
@@ -21,15 +20,14 @@ import { BIG_DATA, HEADER_BYTES, NODE_BYTES } from "./page-format.ts";
 import { verifyRoots, verifyTables } from "./verify.ts";
 
 const seed = testSeed();
-const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-runs-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("lmdb-runs");
 
 const RECORDS = 12_000;
 const ROUNDS = 12;
 
 /** A closed store from which compactions have taken a record here and there, round after round. */
 async function agedFile(valueBytes: (i: number) => number): Promise<string> {
-  const directory = mkdtempSync(join(parent, "aged-"));
+  const directory = scratchDirectory("aged");
   const store = await engine.open({ directory });
   const opOf = (i: number, value?: Buffer): Op => ({
     bucket: "key",

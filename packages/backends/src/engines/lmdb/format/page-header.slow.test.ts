@@ -1,6 +1,5 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readFileSync, writeFileSync } from "node:fs";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
 import type { Op } from "../../../port/port.ts";
@@ -14,8 +13,7 @@ const CORRUPT = { code: "CORRUPT" };
 
 /** An open store, past its check, in which one page of the revisions' tree is then changed. */
 async function damaged(kind: number, change: (page: Buffer) => void) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-header-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("header");
   const store = await engine.open({ directory });
   onTestFinished(() => store.close());
   const ops = Array.from({ length: 300 }, (_, i): Op => {

@@ -1,6 +1,6 @@
-import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, ftruncateSync, openSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { engine } from "../engine.ts";
 import { PageSet } from "./tree-walk.ts";
@@ -14,8 +14,7 @@ test("each page is new once", () => {
 });
 
 test("reading the tables takes no memory by the size of the file", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("lmdb");
   await (await engine.open({ directory })).close();
   const file = join(directory, "data.000001.mdb");
   const descriptor = openSync(file, "r+");

@@ -1,10 +1,9 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { bytesToLatin1, createPrng, latin1ToBytes } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { BackendError, type Op } from "../../../port/port.ts";
 import { BatchMemory } from "../../../shared/scan/batch-memory.ts";
 import { engine } from "../engine.ts";
@@ -13,7 +12,7 @@ import { KIND, LEAF } from "./page-format.ts";
 import { verifyDataFile } from "./test-verify.ts";
 
 const seed = testSeed();
-const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-"));
+const parent = scratchDirectory("lmdb");
 const directory = join(parent, "whole");
 const file = join(directory, "data.000001.mdb");
 const damagedDirectory = join(parent, "damaged");
@@ -42,7 +41,6 @@ beforeAll(async () => {
   }
   await store.close();
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("whole files pass, also an empty one and none", () => {
   verifyDataFile(file);
@@ -144,7 +142,7 @@ test("an early scan from a key verifies its own part, and no other", () => {
 test.each([undefined, revisionKey(9_000, 0)])(
   "an early scan gives no batch that lacks a hidden record (%#)",
   async (end) => {
-    const long = mkdtempSync(join(parent, "long-"));
+    const long = scratchDirectory("long");
     const written = await engine.open({ directory: long });
     const keys = Array.from({ length: 8_000 }, (_, i) => revisionKey(i, 0));
     await written.commit(keys.map((key, i): Op => ({ bucket: "key", key, value: noise(900, i) })));

@@ -1,13 +1,11 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import type { Op, View } from "../../../port/port.ts";
 import { VIEWS_MAX } from "../../../shared/limits.ts";
 import { engine } from "../engine.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-lmdb-views-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("lmdb-views");
 const key = Buffer.from("k");
 const put = (value: string): Op => ({ bucket: "key", key, value: Buffer.from(value) });
 

@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { SimulatedClock } from "@kvorum/base";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openConnection } from "../connection.ts";
 import { SQLITE_IDLE_MS, SQLITE_LULL, SQLITE_SLOW_CHECKPOINT } from "../limits.ts";
@@ -10,12 +10,11 @@ import { Checkpoints } from "./checkpoints.ts";
 const SQLITE_WAL_PAGES = 1_000;
 
 function openStore(walPages = SQLITE_WAL_PAGES) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
+  const directory = scratchDirectory("sqlite");
   const file = join(directory, "data.sqlite");
   const connection = openConnection(file);
   onTestFinished(() => {
     connection.close();
-    rmSync(directory, { recursive: true });
   });
   connection.exec("PRAGMA wal_autocheckpoint = 0; CREATE TABLE t (x)");
   const clock = new SimulatedClock();

@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { FastBackend } from "../../../port/fast-paths.ts";
@@ -13,12 +11,11 @@ test.each([
 ])("with a memory limit of %d, a store of 1 MB reads ahead: %s", async (limit, readsAhead) => {
   vi.spyOn(process, "constrainedMemory").mockReturnValue(limit);
   vi.spyOn(ColdReads.prototype, "isCold", "get").mockReturnValue(true);
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-memory-"));
+  const directory = scratchDirectory("sqlite-memory");
   const store: FastBackend = await engine.open({ directory });
   onTestFinished(async () => {
     vi.restoreAllMocks();
     await store.close();
-    rmSync(directory, { recursive: true });
   });
   await store.commit([{ bucket: "key", key: revisionKey(2, 0), value: Buffer.alloc(1e6) }]);
   expect(store.isCold).toBe(readsAhead);

@@ -1,16 +1,15 @@
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Op, View } from "../../../port/port.ts";
 import { openConnection } from "../connection.ts";
 import { engine } from "../engine.ts";
 import { SQLITE_VIEW_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "../limits.ts";
 import { keepWal } from "./checkpoints.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
-afterAll(() => rmSync(parent, { recursive: true, force: true }));
+const parent = scratchDirectory("sqlite");
 
 test("a store at rest gives the space of its journal back", async () => {
   const directory = join(parent, "store");

@@ -1,6 +1,6 @@
-import { closeSync, ftruncateSync, mkdtempSync, openSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, ftruncateSync, openSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { PageFile } from "./page-file.ts";
 import type { WalFrames } from "./wal-frames.ts";
@@ -10,8 +10,7 @@ const PAGE_BYTES = 4_096;
 const LOCK_PAGE = 262_145;
 
 test("a run passes over SQLite's lock while only the journal reaches beyond it", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("sqlite");
   const path = join(directory, "data.sqlite");
   const descriptor = openSync(path, "w+");
   onTestFinished(() => closeSync(descriptor));

@@ -1,8 +1,7 @@
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import { ReadAhead } from "../../../shared/prefetch/read-ahead.ts";
@@ -15,11 +14,10 @@ import { fetchValues } from "./prefetch-values.ts";
 import { WalFrames } from "./wal-frames.ts";
 
 const seed = testSeed();
-const parent = mkdtempSync(join(tmpdir(), "kvorum-sqlite-ahead-"));
+const parent = scratchDirectory("sqlite-ahead");
 const stores: TestStore[] = [];
 afterAll(() => {
   for (const store of stores) store.close();
-  rmSync(parent, { recursive: true });
 });
 
 const RECORDS = 3_000;

@@ -1,6 +1,6 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { afterAll, expect, test } from "vitest";
 import { TestStore } from "../test-store.ts";
@@ -8,11 +8,10 @@ import { BRANCH_HEADER_BYTES, CELL_COUNT_AT, LAST_CHILD_AT } from "./page-format
 
 /** Damage that leaves a scan with whole pages in key order, and yet with too few records. */
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-edges-"));
+const directory = scratchDirectory("edges");
 const store = new TestStore(join(directory, "data.sqlite"));
 afterAll(() => {
   store.close();
-  rmSync(directory, { recursive: true });
 });
 
 const keyOf = (i: number) => revisionKey(10 * i, 0);

@@ -1,10 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BackendError } from "../../../port/port.ts";
 import { loadSqlite } from "../library.ts";
 import { type Records, recordsOf, TestStore } from "../test-store.ts";
@@ -14,8 +13,7 @@ const random = createPrng(seed);
 /** Keys and values are parts of it. */
 const material = noise(300_000, seed);
 const Database = loadSqlite();
-const parent = mkdtempSync(join(tmpdir(), "kvorum-tree-"));
-afterAll(() => rmSync(parent, { recursive: true }));
+const parent = scratchDirectory("tree");
 let stores = 0;
 
 test.each([512, 1_024, 4_096, 65_536])(

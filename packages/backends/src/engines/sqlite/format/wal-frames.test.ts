@@ -1,6 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { FrameIndex } from "./frame-index.ts";
 import {
@@ -26,8 +26,7 @@ function journalOf(salt: number, pages: readonly number[]): Buffer {
 }
 
 test("views share what is known of a journal, and each has its own frames", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-sqlite-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("sqlite");
   const path = join(directory, "data.sqlite-wal");
   const add = vi.spyOn(FrameIndex.prototype, "add");
   onTestFinished(() => add.mockRestore());

@@ -1,19 +1,18 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { Backend } from "../../../port/port.ts";
 import { openConnection } from "../connection.ts";
 import { engine } from "../engine.ts";
 import { TestStore } from "../test-store.ts";
 import { recoverFile } from "./recover-file.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-settle-"));
-afterAll(() => rmSync(parent, { recursive: true, force: true }));
+const parent = scratchDirectory("settle");
 
 const VALUE_BYTES = 900;
 

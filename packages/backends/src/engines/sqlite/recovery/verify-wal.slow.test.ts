@@ -1,13 +1,13 @@
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { engine } from "../engine.ts";
 import { SYNC_STEP_BYTES, verifyWal } from "./verify-wal.ts";
 
-const parent = mkdtempSync(join(tmpdir(), "kvorum-wal-"));
+const parent = scratchDirectory("wal");
 const wal = join(parent, "journal");
 let bytes: Buffer;
 
@@ -26,7 +26,6 @@ beforeAll(async () => {
   await store.close();
   bytes = readFileSync(wal);
 });
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("a whole journal, a cut one, an empty one and none pass", async () => {
   expect(bytes.length).toBeGreaterThan(20 * 9_000);

@@ -1,17 +1,16 @@
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
-import { afterAll, afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import type { FileView } from "../format/file-view.ts";
 import { type Records, recordsOf, TestStore } from "../test-store.ts";
 
 const seed = testSeed();
 const random = createPrng(seed);
 const material = noise(100_000, seed);
-const parent = mkdtempSync(join(tmpdir(), "kvorum-snapshot-"));
+const parent = scratchDirectory("snapshot");
 let store: TestStore;
 let stores = 0;
 
@@ -19,7 +18,6 @@ beforeEach(() => {
   store = new TestStore(join(parent, `${stores++}.sqlite`));
 });
 afterEach(() => store.close());
-afterAll(() => rmSync(parent, { recursive: true }));
 
 test("records that are in the journal alone", () => {
   put(0, 500);

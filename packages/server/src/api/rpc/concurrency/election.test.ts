@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
 import type { v3electionpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../../embed.ts";
 import { RecipeClient } from "../testing/recipe-client.ts";
@@ -12,14 +11,13 @@ let server: EmbeddedServer;
 let client: RecipeClient;
 
 beforeEach(async () => {
-  directory = mkdtempSync(join(tmpdir(), "kvorum-election-"));
+  directory = scratchDirectory("election");
   server = await startEmbedded({ dataDir: join(directory, "data"), backend: "memory" });
   client = new RecipeClient(server.endpoints[0]!);
 });
 afterEach(async () => {
   client.close();
   await server.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 type Observing = ClientReadableStream<v3electionpb.LeaderResponse>;

@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { v3lockpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../../embed.ts";
 import { RecipeClient } from "../testing/recipe-client.ts";
@@ -10,7 +9,7 @@ import { RecipeClient } from "../testing/recipe-client.ts";
 const CLIENTS = 10;
 const ROUNDS = 3;
 
-const directory = mkdtempSync(join(tmpdir(), "kvorum-lock-"));
+const directory = scratchDirectory("lock");
 let server: EmbeddedServer;
 const clients: RecipeClient[] = [];
 
@@ -28,7 +27,6 @@ afterEach(() => {
 });
 afterAll(async () => {
   await server?.stop();
-  rmSync(directory, { recursive: true, force: true });
 });
 
 /** Asks for a lock on a connection that `cut` breaks off. */

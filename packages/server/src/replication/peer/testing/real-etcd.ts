@@ -1,8 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { reserveUrl } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
 import { ask } from "./ask.ts";
 
 /** A cluster of one real member, in a process of its own, until `stop`. */
@@ -19,7 +18,7 @@ export class RealEtcd {
   ) {
     this.clientUrl = urls.client;
     this.peerUrl = urls.peer;
-    this.#directory = mkdtempSync(join(tmpdir(), "kvorum-peer-etcd-"));
+    this.#directory = scratchDirectory("peer-etcd");
     const flags = {
       name: "real",
       "data-dir": join(this.#directory, "data"),

@@ -1,11 +1,10 @@
 import "reflect-metadata";
 import { KeyObject, randomBytes, webcrypto } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { isIP } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import * as x509 from "@peculiar/x509";
-import { onTestFinished } from "vitest";
 
 /** A certificate with its key. */
 export interface Issued {
@@ -109,11 +108,9 @@ export async function revoke({ ca, revoked }: Record<"ca" | "revoked", Issued>):
   return Buffer.from(list.rawData);
 }
 
-/** The path of a file with this content, which is removed when the test ends. */
+/** The path of a file with this content, which is removed when the test file ends. */
 export function fileOf(content: Buffer): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-issued-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  const path = join(directory, "file");
+  const path = join(scratchDirectory("issued"), "file");
   writeFileSync(path, content);
   return path;
 }
