@@ -1,5 +1,5 @@
+import { endChildren } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { endChildren } from "./children.ts";
 import { kvorumOn, TestCluster } from "./cluster.ts";
 import { startKvorum } from "./processes.ts";
 

@@ -1,13 +1,11 @@
-import { type ChildProcess, spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import { owned } from "./children.ts";
+import { startProcess, type TestProcess } from "@kvorum/base/testing";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
-const LOG_CHARACTERS_MAX = 400_000;
 
 /** What runs a member: a Kvorum node on an engine, or a real etcd. */
 export type Program =
@@ -45,9 +43,8 @@ export class ClusterMember {
   readonly spec: MemberSpec;
   /** Calls it; survives its restarts. */
   readonly rpc: Rpc;
-  #child: ChildProcess | undefined;
-  #exited: Promise<number | null> = Promise.resolve(null);
-  #log = "";
+  /** The last start, which may have ended. */
+  #started: TestProcess | undefined;
   #bootstrap: Bootstrap | undefined;
 
   constructor(spec: MemberSpec) {
@@ -72,58 +69,37 @@ export class ClusterMember {
   }
 
   get isRunning(): boolean {
-    return this.#child !== undefined;
+    const child = this.#started?.child;
+    return child !== undefined && child.exitCode === null && child.signalCode === null;
   }
 
   /** What it wrote to stderr since its last start. */
   get log(): string {
-    return this.#log;
+    return this.#started?.log() ?? "";
   }
 
   /** Resolves to the exit code of the last start, or null when a signal ended it. */
   get exited(): Promise<number | null> {
-    return this.#exited;
+    return this.#started?.exited ?? Promise.resolve(null);
   }
 
   /** Starts the process; `bootstrap` is kept for later starts. */
   launch(bootstrap?: Bootstrap): void {
     this.#bootstrap = bootstrap ?? this.#bootstrap;
-    if (this.#child !== undefined) throw new Error(`${this.name} runs already`);
-    this.#log = "";
+    if (this.isRunning) throw new Error(`${this.name} runs already`);
     const { program } = this.spec;
     const [command, ...first] =
       program.kind === "kvorum" ? (program.command?.() ?? [KVORUM]) : [program.path];
-    const child = spawn(command!, [...first, ...this.#args()], {
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-      this.#log = (this.#log + text).slice(-LOG_CHARACTERS_MAX);
-    });
-    this.#child = owned(child);
-    this.#exited = new Promise((resolve) => {
-      child.once("error", (error) => {
-        this.#log += String(error);
-        resolve(1);
-      });
-      child.once("exit", (code) => {
-        if (this.#child === child) this.#child = undefined;
-        resolve(code);
-      });
-    });
+    this.#started = startProcess(command!, [...first, ...this.#args()]);
   }
 
   signal(signal: NodeJS.Signals): void {
-    this.#child?.kill(signal);
+    this.#started?.child.kill(signal);
   }
 
   /** Ends it and waits; nothing happens when it doesn't run. */
   async stop(signal: NodeJS.Signals = "SIGTERM"): Promise<void> {
-    const exited = this.#exited;
-    if (this.#child === undefined) return;
-    // One that was stopped by SIGSTOP would not see the signal.
-    this.#child.kill("SIGCONT");
-    this.#child.kill(signal);
-    await exited;
+    await this.#started?.stop(signal);
   }
 
   wipe(): void {
@@ -132,18 +108,15 @@ export class ClusterMember {
 
   /** Resolves once a linearizable read is served. @throws Error with its log */
   async serving(withinMs = 120_000): Promise<void> {
-    const ended = this.#exited.then((code) => {
+    const ended = this.exited.then((code) => {
       throw new Error(`it ended with ${code} before it served`);
     });
     try {
       await Promise.race([this.rpc.untilServing(withinMs), ended]);
     } catch (error) {
-      throw new Error(
-        `${this.name} does not serve; its log ends with\n${this.#log.slice(-6_000)}`,
-        {
-          cause: error,
-        },
-      );
+      throw new Error(`${this.name} does not serve; its log ends with\n${this.log.slice(-6_000)}`, {
+        cause: error,
+      });
     }
   }
 

@@ -4,8 +4,7 @@ import { chownSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
-import { owned } from "./children.ts";
+import { owned, scratchDirectory } from "@kvorum/base/testing";
 import { lastingPort } from "./cluster-ports.ts";
 import { findOnPath } from "./processes.ts";
 

@@ -1,10 +1,9 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
-import { scratchDirectory } from "@kvorum/base/testing";
-import { owned } from "./children.ts";
+import { scratchDirectory, startProcess } from "@kvorum/base/testing";
 import { lastingPort } from "./cluster-ports.ts";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
@@ -95,7 +94,7 @@ export async function launchServer(path: string, options: StartOptions): Promise
   const dataDir = options.dataDir ?? join(scratchDirectory("node"), "data");
   const url = `http://127.0.0.1:${port}`;
   const [program, ...first] = [...(options.through ?? []), path];
-  const child = spawn(
+  const { child, exited, log, stop } = startProcess(
     program!,
     [
       ...first,
@@ -104,26 +103,17 @@ export async function launchServer(path: string, options: StartOptions): Promise
       ...["--initial-cluster", `default=${peer}`],
       ...(options.args ?? []),
     ],
-    { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, ETCDCTL_API: "3" } },
+    { ...process.env, ETCDCTL_API: "3" },
   );
-  owned(child);
-  let log = "";
-  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-    log = (log + text).slice(-100_000);
-  });
-  const exited = new Promise<number | null>((resolve) => child.once("exit", resolve));
   const endpoint = `127.0.0.1:${port}`;
   return {
-    serving: () => ready(endpoint, exited, () => log),
+    serving: () => ready(endpoint, exited, log),
     endpoint,
     dataDir,
     process: child,
-    log: () => log,
+    log,
     exited,
-    async stop(signal = "SIGTERM") {
-      child.kill(signal);
-      await exited;
-    },
+    stop,
   };
 }
 

@@ -5,9 +5,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { vi } from "vitest";
-import { owned } from "./children.ts";
 import type { Certificates } from "./cluster-certificates.ts";
 import { findOnPath } from "./processes.ts";
 

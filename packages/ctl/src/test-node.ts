@@ -1,8 +1,8 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory, startProcess } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 
 const SCRIPT = fileURLToPath(new URL("../../server/bin/kvorum.js", import.meta.url));
@@ -36,18 +36,9 @@ export async function startTestNode(scheme: "http" | "https" = "http"): Promise<
     "auto-tls": String(scheme === "https"),
   };
   const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const child = spawn(process.execPath, [SCRIPT, ...words], { stdio: ["ignore", "pipe", "pipe"] });
-  let log = "";
-  child.stdout.on("data", (chunk: Buffer) => {
-    log += chunk;
-  });
-  child.stderr.on("data", (chunk: Buffer) => {
-    log += chunk;
-  });
+  const node = startProcess(process.execPath, [SCRIPT, ...words]);
   const endpoint = `127.0.0.1:${clientPort}`;
-  const stop = async () => {
-    await ended(child);
-  };
+  const stop = () => node.stop("SIGKILL");
   const client = new Client({
     endpoints: [endpoint],
     ...(scheme === "https" ? { tls: { insecureSkipVerify: true } } : {}),
@@ -57,18 +48,10 @@ export async function startTestNode(scheme: "http" | "https" = "http"): Promise<
     return { endpoint, directory, stop };
   } catch (cause) {
     await stop();
-    throw new Error(`the node did not start: ${log}`, { cause });
+    throw new Error(`the node did not start: ${node.log()}`, { cause });
   } finally {
     client.close();
   }
-}
-
-async function ended(child: ChildProcess): Promise<void> {
-  if (child.exitCode !== null || child.signalCode !== null) return;
-  await new Promise<void>((resolve) => {
-    child.once("exit", () => resolve());
-    child.kill("SIGKILL");
-  });
 }
 
 /** The version line of the etcdctl on PATH; undefined when there is none. */

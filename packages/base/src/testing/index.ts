@@ -1,6 +1,7 @@
 export { FUZZ_TIMEOUT_MS, fuzz } from "./fuzz.ts";
 export { intoThreads } from "./into-threads.ts";
 export { type IntegerField, Mutator, varint } from "./mutator.ts";
+export { endChildren, owned, startProcess, type TestProcess } from "./processes.ts";
 export { reservePort, reserveUrl } from "./reserve-port.ts";
 export { removeScratch, scratchDirectory } from "./scratch.ts";
 export { isSeedGiven, testSeed, testSeeds } from "./seeds.ts";

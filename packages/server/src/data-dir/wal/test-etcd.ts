@@ -1,19 +1,12 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { reserveUrl } from "@kvorum/base/testing";
+import { reserveUrl, startProcess, type TestProcess } from "@kvorum/base/testing";
 
 export class RealEtcd {
-  readonly #process: ChildProcess;
+  readonly #process: TestProcess;
   readonly #url: string;
-  #output = "";
 
-  private constructor(process: ChildProcess, url: string) {
+  private constructor(process: TestProcess, url: string) {
     this.#process = process;
     this.#url = url;
-    for (const stream of [process.stdout, process.stderr]) {
-      stream?.on("data", (text) => {
-        this.#output = (this.#output + String(text)).slice(-20_000);
-      });
-    }
   }
 
   /** Starts a member of its own cluster and waits until it serves. */
@@ -24,7 +17,7 @@ export class RealEtcd {
   ): Promise<RealEtcd> {
     const url = await reserveUrl();
     const peerUrl = await reserveUrl();
-    const child = spawn(
+    const started = startProcess(
       command,
       [
         ...["--name", "s1", "--data-dir", dataDir, "--initial-cluster", `s1=${peerUrl}`],
@@ -32,18 +25,19 @@ export class RealEtcd {
         ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
         ...flags,
       ],
-      { env: { PATH: process.env.PATH, HOME: process.env.HOME } },
+      { PATH: process.env.PATH, HOME: process.env.HOME },
     );
-    const etcd = new RealEtcd(child, url);
+    const etcd = new RealEtcd(started, url);
+    const { child, log } = started;
     for (let attempt = 0; attempt < 600; attempt++) {
       if (child.exitCode !== null || child.signalCode !== null)
-        throw new Error(`etcd ended:\n${etcd.#output}`);
+        throw new Error(`etcd ended:\n${log()}`);
       const health = await fetch(`${url}/health`).catch(() => undefined);
       if (health?.ok) return etcd;
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
     await etcd.stop();
-    throw new Error(`etcd does not serve:\n${etcd.#output}`);
+    throw new Error(`etcd does not serve:\n${log()}`);
   }
 
   async put(key: string, value: string): Promise<void> {
@@ -64,11 +58,8 @@ export class RealEtcd {
     return kvs === undefined ? undefined : Buffer.from(kvs[0]?.value ?? "", "base64").toString();
   }
 
-  async stop(): Promise<void> {
-    if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;
-    const ended = new Promise((resolve) => this.#process.once("exit", resolve));
-    this.#process.kill("SIGTERM");
-    await ended;
+  stop(): Promise<void> {
+    return this.#process.stop();
   }
 
   async #call(method: string, body: object): Promise<Record<string, unknown>> {

@@ -1,15 +1,12 @@
-import { type ChildProcess, spawn } from "node:child_process";
-import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory, startProcess, type TestProcess } from "@kvorum/base/testing";
 import { ask } from "./ask.ts";
 
 /** A cluster of one real member, in a process of its own, until `stop`. */
 export class RealEtcd {
   readonly clientUrl: string;
   readonly peerUrl: string;
-  readonly #process: ChildProcess;
-  readonly #directory: string;
+  readonly #process: TestProcess;
 
   private constructor(
     path: string,
@@ -18,10 +15,9 @@ export class RealEtcd {
   ) {
     this.clientUrl = urls.client;
     this.peerUrl = urls.peer;
-    this.#directory = scratchDirectory("peer-etcd");
     const flags = {
       name: "real",
-      "data-dir": join(this.#directory, "data"),
+      "data-dir": join(scratchDirectory("peer-etcd"), "data"),
       "listen-client-urls": urls.client,
       "advertise-client-urls": urls.client,
       "listen-peer-urls": urls.peer,
@@ -31,7 +27,7 @@ export class RealEtcd {
       ...extra,
     };
     const argv = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    this.#process = spawn(path, argv, { stdio: "ignore" });
+    this.#process = startProcess(path, argv);
   }
 
   /** @param extra flags without their dashes */
@@ -59,10 +55,7 @@ export class RealEtcd {
     return JSON.parse(response.body) as Record<string, unknown>;
   }
 
-  async stop(): Promise<void> {
-    const ended = new Promise((resolve) => this.#process.once("exit", resolve));
-    this.#process.kill("SIGKILL");
-    await ended;
-    rmSync(this.#directory, { recursive: true });
+  stop(): Promise<void> {
+    return this.#process.stop("SIGKILL");
   }
 }
