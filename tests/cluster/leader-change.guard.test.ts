@@ -71,7 +71,7 @@ test("no write at any member fails or doubles while the leadership is moved", as
   }
 }, 180_000);
 
-test("nor while it is moved to a member that does not take it", async () => {
+test("no write fails or doubles while the leadership is moved to a member that does not take it", async () => {
   const cluster = await TestCluster.start({ programs: [lmdb, lmdb, lmdb] });
   try {
     const [leader, gone] = [await cluster.leader(), await cluster.follower()];

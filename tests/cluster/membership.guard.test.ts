@@ -309,7 +309,7 @@ describe("without a quorum", () => {
     expect(status.errors).toContain("etcdserver: no leader");
   });
 
-  test("who demands a leader is refused at once", async () => {
+  test("a call that requires a leader is refused at once", async () => {
     const request = range({ key: key("a"), serializable: true });
     const data = grpcFrame(etcdserverpb.RangeRequest.encode(request).finish());
     const headers = { hasleader: "true" };

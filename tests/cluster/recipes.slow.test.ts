@@ -27,7 +27,7 @@ async function count({ rpc }: ClusterMember): Promise<void> {
 }
 
 test(
-  "those who wait for a lock have it in their order, over changes of the leader",
+  "waiters get a lock in their order, across changes of the leader",
   async () => {
     const cluster = await TestCluster.start({
       programs: [kvorumOn("lmdb"), kvorumOn("lmdb"), kvorumOn("lmdb")],

@@ -141,7 +141,7 @@ const FORMS = {
 };
 
 test.each(Object.entries(FORMS))(
-  "a store of %s goes to others in the quickest form",
+  "a store of %s is sent to others in the quickest format",
   async (from, forms) => {
     const cluster = await TestCluster.start({
       programs: [kvorumOn(from)],

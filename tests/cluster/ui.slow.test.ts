@@ -106,7 +106,7 @@ describe("with authentication on, other members are asked in the name of the cal
   }
 
   let root: string;
-  test("who may not defragment there may not here", async () => {
+  test("a user who may not defragment through the API may not through the console", async () => {
     root = await tokenOf("root", ROOT_PASSWORD);
     const read = async () =>
       (await fetch(`${host}/members`, { headers: { authorization: root } })).json();

@@ -161,7 +161,7 @@ test("an older source doesn't replace newer data that the WAL has lost", async (
   expect(await member.values()).toMatchObject(intact);
 });
 
-test("nor a store that has lost its index, if no WAL follows the source", async () => {
+test("an older source doesn't replace a store that has lost its index, if no WAL follows the source", async () => {
   const member = await new SoleMember("lmdb").restore();
   await member.with((client) => member.saveSnapshot(client, "older.db"));
   const { values } = await fill(member);

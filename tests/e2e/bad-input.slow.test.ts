@@ -99,7 +99,7 @@ describe("protobuf", () => {
     ["Compact", kv.compact, { revision: Number.MAX_SAFE_INTEGER, physical: true }],
     ["HashKV", maintenance.hashKV, { revision: Number.MAX_SAFE_INTEGER }],
     ["LeaseGrant", lease.leaseGrant, { ID: -1n, TTL: Number.MAX_SAFE_INTEGER }],
-  ])("a number beyond all reason in %s is out of range", async (_name, method, request) => {
+  ])("an absurdly large number in %s is out of range", async (_name, method, request) => {
     const asked = other.call(method as typeof kv.range, request as etcdserverpb.RangeRequest);
     await expect(asked).rejects.toMatchObject({ code: 11 });
   });

@@ -94,7 +94,7 @@ describe.each(TARGETS)("at $target", ({ start, it }) => {
     expect(await open().tryLock("try")).toMatchObject({ isHeld: true });
   });
 
-  it("who gives up waiting for a lock leaves no key behind", async () => {
+  it("a client that gives up waiting for a lock leaves no key behind", async () => {
     const held = await open().lock("abort");
     const abort = new AbortController();
     const given = open().lock("abort", { signal: abort.signal });
@@ -131,7 +131,7 @@ describe.each(TARGETS)("at $target", ({ start, it }) => {
     expect((await next).isHeld).toBe(true);
   });
 
-  it("who has won is told when somebody deletes the key", async () => {
+  it("the winner is told when somebody deletes its key", async () => {
     for (const how of ["lock", "tryLock", "campaign"] as const) {
       const client = open();
       const name = `deleted-${how}`;
@@ -144,7 +144,7 @@ describe.each(TARGETS)("at $target", ({ start, it }) => {
     }
   });
 
-  it("who loses the lease or the key while waiting for a lock is told", async () => {
+  it("a waiter for a lock is told when it loses its lease or its key", async () => {
     const held = await open().lock("waits");
     const { kv, lease } = open();
     const losesLease = expect(open().lock("waits", SHORT)).rejects.toMatchObject({
@@ -200,7 +200,7 @@ describe.each(TARGETS)("at $target", ({ start, it }) => {
     expect((await next).isHeld).toBe(true);
   });
 
-  it("candidates lead one after the other, and who observes sees each of them", async () => {
+  it("candidates lead one after the other, and an observer sees each of them", async () => {
     const name = "election";
     const election = open().election(name);
     expect(await election.leader()).toBeUndefined();

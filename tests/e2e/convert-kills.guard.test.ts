@@ -91,7 +91,7 @@ test(
 );
 
 test.runIf(fileSystem !== undefined)(
-  "so it has after a power loss",
+  "after a power loss, a start with either flag has all data",
   async () => {
     const directory = scratchDirectory("power");
     const disk = new PowerDisk(directory, fileSystem!);

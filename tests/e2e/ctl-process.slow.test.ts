@@ -168,7 +168,7 @@ test("a restored member does not replay the log from before the restore", async 
   await expect(started).rejects.toThrow("was restored with its log in");
 });
 
-test("nor where the restore was given another --wal-dir", async () => {
+test("a restored member does not replay the old log if the restore had another --wal-dir", async () => {
   const directory = scratchDirectory("other-log");
   const [file, dataDir] = [join(directory, "saved.db"), join(directory, "restored")];
   const [usual, other] = [join(directory, "wal"), join(directory, "wal-new")];

@@ -196,7 +196,7 @@ test("an interrupted restore leaves nothing that keeps the next one out", async 
 });
 
 test.each(["member", "member/member/snap/db"])(
-  "who takes %s for a snapshot is helped",
+  "a user who passes %s as a snapshot is told what to do",
   async (name) => {
     for (const verb of [["status"], ["restore", "--skip-hash-check", "--data-dir", at("none")]]) {
       const { code, err } = await run(kvorumutl, ["snapshot", ...verb, at(name)]);

@@ -175,7 +175,7 @@ test("an engine that has failed by itself is a fault, too", async () => {
   expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
 });
 
-test("so is a record of the member's own that can't be read", async () => {
+test("an unreadable record of the member's own is a fault", async () => {
   writeFileSync(join(dataDir, "member", "unreadable"), "");
   await expectFault((options) => client.maintenance.status(options));
   expect(faults).toEqual([expect.stringContaining("some file is damaged")]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { assert, InvariantError, rethrowInvariant, unreachable, violated } from "./assert.ts";
 
-test("a broken invariant is thrown on by whoever catches all that may go wrong", () => {
+test("a broken invariant is rethrown by a handler that catches everything", () => {
   const broken = [
     () => assert(false, "1 is not 2"),
     () => violated("1 is not 2"),

@@ -58,7 +58,7 @@ describe("varints", () => {
     expect(varintEnd(long, long.length, long.length)).toBe(-1);
   });
 
-  test("above 64 bits lose what is too much, as in every decoder", () => {
+  test("above 64 bits drop the excess bits, as in every decoder", () => {
     const bytes = Buffer.alloc(VARINT_BYTES_MAX, 0xff);
     bytes[VARINT_BYTES_MAX - 1] = 0x7f;
     expect(varintValue64(bytes, 0, bytes.length)).toBe((1n << 64n) - 1n);

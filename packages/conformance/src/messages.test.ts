@@ -44,7 +44,7 @@ function faulty(change: (store: Backend) => Partial<Backend>): Engine {
   };
 }
 
-test("a synchronous write is told to hold up the event loop", async () => {
+test("a synchronous write is reported as blocking the event loop", async () => {
   const engine = defineEngine({
     name: "synchronous",
     open: ({ directory }) => ({
@@ -84,7 +84,7 @@ test("an error that is no BackendError", async () => {
   );
 });
 
-test("bytes are shown from where they differ on", () => {
+test("bytes are shown from their first difference", () => {
   const expected = Buffer.alloc(5_000, 7);
   const found = Buffer.from(expected);
   found[4_990] = 8;
@@ -96,7 +96,7 @@ test("bytes are shown from where they differ on", () => {
   expect(() => assertBytes(undefined, Buffer.of(1), "it")).toThrow("it is missing; expected 01");
 });
 
-test("records are shown from where they differ on", () => {
+test("records are shown from their first difference", () => {
   const value = Buffer.of(1);
   const expected = Array.from({ length: 9_000 }, (_, i) => {
     return textRecord({ bucket: "key", key: Buffer.from(String(10_000_000 + i), "hex"), value });

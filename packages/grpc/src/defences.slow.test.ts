@@ -269,7 +269,7 @@ describe("keepalive", () => {
     await client.closed();
   });
 
-  it("with a stream, pings in their distance are fine; without one they are not", async () => {
+  it("pings at the allowed interval are accepted with a stream, and refused without one", async () => {
     const { client, clock } = await start();
     client.send(headersFrame(1, requestFields(HANG)));
     const pings = () => client.frames.filter((f) => f.type === FrameType.PING).length;
@@ -328,7 +328,7 @@ describe("keepalive", () => {
     client.close();
   });
 
-  it("with an interval of 0 no pings are sent, with a least time of 0 as many are taken", async () => {
+  it("an interval of 0 sends no pings, and a minimum time of 0 accepts any number", async () => {
     const clock = new FakeClock();
     harness = await startHarness({ clock, keepalive: { intervalMs: 0, minTimeMs: 0 } });
     const client = await RawClient.handshake(harness.port);

@@ -76,7 +76,7 @@ describe("put", () => {
 });
 
 describe("the watch sink", () => {
-  test("is told of revisions alone while nobody watches, and events count all the same", () => {
+  test("reports only revisions while nobody watches, and still counts their events", () => {
     const { store, sink } = opened;
     sink.isWatched = false;
     store.put(putOf("a", "1"));

@@ -59,7 +59,7 @@ describe.skipIf(!isLinux)("the pace of the disk", () => {
     expect(openFilesIn(directory)).toEqual([]);
   });
 
-  test("it goes on after a file that is gone and a sync that fails", async () => {
+  test("syncing goes on after a missing file and a failed sync", async () => {
     pace = new DiskPace(directory);
     syncs().mockRejectedValueOnce(new Error("EIO"));
     grow("1.blob", 1);

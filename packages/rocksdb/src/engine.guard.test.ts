@@ -59,7 +59,7 @@ test.skipIf(missing !== undefined)("RocksDB may compact beside a long compaction
 });
 
 test.skipIf(missing !== undefined)(
-  "a store in part, or under an older copy, stays as it is",
+  "a store that is incomplete, or overlaid by an older copy, is left unchanged",
   async () => {
     const parent = scratchDirectory("rocksdb");
     const { engine } = await import(built);

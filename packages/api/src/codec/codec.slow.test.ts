@@ -205,7 +205,7 @@ describe("proposals", () => {
     }
   });
 
-  test("rarer kinds come through the generated decoder", () => {
+  test("rarer kinds of request use the generated decoder", () => {
     const entry = InternalRaftRequest.encode({
       ...InternalRaftRequest.decode(new Uint8Array()),
       header: { ID: 0xabcd_0000_0000_0123n, username: "alice", authRevision: 7 },
@@ -327,7 +327,7 @@ test("a number that must be exact is refused where it can't be; an id may have a
   }
 });
 
-test("field 0 is no end of a message", () => {
+test("field number 0 does not end a message", () => {
   const bytes = Buffer.from("000a0161", "hex");
   expect(() => new WireReader(bytes).tag()).toThrow(/illegal tag 0/);
 });

@@ -20,7 +20,7 @@ test.each([
   expect([exceeds(count - 1), exceeds(count)]).toEqual([true, false]);
 });
 
-test("nothing is decoded behind a field that overruns its message, where nothing was counted", () => {
+test("decoding fails at a field that overruns its message", () => {
   // A put of two bytes whose key takes two more, and then bytes that are no field at all.
   const message = Buffer.from([0x12, 4, 0x12, 2, 0x0a, 2, 0x22, 1, 0]);
   expect(() => decodeTxnWrite(message)).toThrow("reaches beyond its message's end");

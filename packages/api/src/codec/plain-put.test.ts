@@ -13,7 +13,7 @@ const encode = (request: Partial<PutRequest>): Buffer =>
 const key = Buffer.from("some key");
 const value = Buffer.from("some value");
 
-test("knows a key and a value alone", () => {
+test("recognizes a put of only a key and a value", () => {
   for (const keyBytes of [1, 2, 127, 128, 129, 5_000, 16_383]) {
     for (const valueBytes of [1, 2, 127, 128, 129, 5_000, 16_383]) {
       const message = encode({
@@ -46,7 +46,7 @@ test("leaves every other message to the decoder", () => {
   expect(plainPutBytes(Buffer.from([0x12, 1, 1, 0x0a, 1, 1]))).toBe(0);
 });
 
-test("never says of damaged bytes what the decoder does not say", () => {
+test("agrees with the decoder on corrupt bytes, or leaves them to it", () => {
   const prng = createPrng(seed);
   const bytes = () => Buffer.alloc([1, 2, 9, 127, 128, 300][prng.below(6)]!, prng.below(256));
   const wrong: string[] = [];

@@ -52,7 +52,7 @@ test("leaves every other message to the decoder", () => {
   expect(decodeRangeRequest(Buffer.from([0x0a, 1, 0x61, 0x38, 0])).serializable).toBe(false);
 });
 
-test("never says of damaged bytes what the decoder does not say", () => {
+test("agrees with the decoder on corrupt bytes, or leaves them to it", () => {
   const prng = createPrng(seed);
   const wrong: string[] = [];
   let found = 0;

@@ -24,7 +24,7 @@ test("a change of v2's keys is named, with the remedy", () => {
   expect(() => decode(ofKey)).toThrow(`"PUT /1/version" of etcd's v2 API: upgrade that cluster`);
 });
 
-test("a read of v2 is an entry that asks for nothing", () => {
+test("a v2 read decodes as an entry without a request", () => {
   const read = decode(`08011204${Buffer.from("QGET").toString("hex")}1a002200${REST}`);
   expect(Object.entries(read!).filter(([, value]) => value !== undefined)).toEqual([["ID", 1n]]);
 });

@@ -40,7 +40,7 @@ describe("JsonValues", () => {
     expect(split("{}{}")).toEqual(["{}", "{}"]);
   });
 
-  it("passes over what follows where only one counts", () => {
+  it("ignores trailing input when only one value is expected", () => {
     const found: string[] = [];
     const options = { isOne: true, valueBytesMax: 9, tooLong: () => new Error("too long") };
     const values = new JsonValues({ ...options, onValue: (text) => found.push(text.toString()) });
@@ -147,7 +147,7 @@ describe("jsonToMessage", () => {
     expect(() => decoded(json)).toThrow(message);
   });
 
-  it("refuses a second field of a oneof, lists that are none, and bytes that are no UTF-8", () => {
+  it("refuses a second field of a oneof, a list that is no array, and invalid UTF-8", () => {
     const union = Buffer.from('{"compare":[{"version":"1","modRevision":2}]}');
     expect(() => jsonToMessage(TXN, union)).toThrow(
       '(line 1:28): error parsing "modRevision", oneof etcdserverpb.Compare.target_union is already set',
@@ -163,7 +163,7 @@ describe("jsonToMessage", () => {
     expect(() => jsonToMessage(user, unknown)).toThrow("(line 1:10): invalid UTF-8 in string");
   });
 
-  it("leaves out what a list of enums names and there is not", () => {
+  it("drops unknown names from a list of enums", () => {
     const bytes = jsonToMessage(WATCH, Buffer.from('{"filters":["NOPUT","X","NODELETE"]}'));
     expect(etcdserverpb.WatchCreateRequest.decode(bytes).filters).toEqual([0, 1]);
   });
@@ -186,7 +186,7 @@ describe("messageToJson", () => {
     );
   });
 
-  it("says what protobuf-es says of random messages", () => {
+  it("writes random messages as protobuf-es does", () => {
     const seed = testSeed();
     const prng = createPrng(seed);
     const ids = [0n, 1n, -1n, 2n ** 53n, -(2n ** 53n), 2n ** 63n - 1n, -(2n ** 63n)];

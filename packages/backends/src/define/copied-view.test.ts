@@ -69,7 +69,7 @@ async function bytesOf(view: FastView): Promise<number> {
   return bytes;
 }
 
-test("a store is copied only for who asks, and the copy goes with the view or the store", async () => {
+test("a store is copied only on request, and the copy is removed with the view or the store", async () => {
   const store = await open();
   expect((await store.view()).files).toBeUndefined();
   const [first, second] = [await store.view({ files: true }), await store.view({ files: true })];
@@ -84,7 +84,7 @@ test.each([
   ["has no check", undefined],
   ["doubts the last file", (path: string) => !path.endsWith("02")],
   ["returns nothing", (() => {}) as () => never],
-])("files with a damaged record don't end in order, if the store %s", async (_, check) => {
+])("a stream of files with a corrupt record fails, if the store %s", async (_, check) => {
   isWhole = check;
   const store = await open();
   fs.writeFileSync(join(directory, "02"), "damage", { flag: "r+" });
@@ -124,30 +124,33 @@ test("the copy stays until the check of its file has ended", async () => {
   expect(wasThere).toBe(true);
 });
 
-test.each(["scan", "check"])("a %s that outlasts the files leaves no silence", async (kind) => {
-  if (kind === "check") isWhole = () => beforeScan.then(() => true);
-  const store = await open();
-  const view = await store.view({ files: true });
-  let goOn = () => {};
-  beforeScan = new Promise((resolve) => {
-    goOn = resolve;
-  });
-  const chunks: Buffer[] = [];
-  for await (const chunk of view.files!(new ChunkMemory())) {
-    chunks.push(chunk);
-    if (chunk.equals(waitMark())) goOn();
-  }
-  let rest = Buffer.concat([...chunks, endMark()]);
-  const read = async (count: number) => {
-    const bytes = rest.subarray(0, count);
-    rest = rest.subarray(count);
-    return bytes;
-  };
-  const names = new Set<string>();
-  for await (const { name } of readPieces({ read, end: async () => {} })) names.add(name);
-  expect([...names]).toEqual(["01", "02"]);
-  await store.close();
-});
+test.each(["scan", "check"])(
+  "a %s that outlasts the files does not leave the stream silent",
+  async (kind) => {
+    if (kind === "check") isWhole = () => beforeScan.then(() => true);
+    const store = await open();
+    const view = await store.view({ files: true });
+    let goOn = () => {};
+    beforeScan = new Promise((resolve) => {
+      goOn = resolve;
+    });
+    const chunks: Buffer[] = [];
+    for await (const chunk of view.files!(new ChunkMemory())) {
+      chunks.push(chunk);
+      if (chunk.equals(waitMark())) goOn();
+    }
+    let rest = Buffer.concat([...chunks, endMark()]);
+    const read = async (count: number) => {
+      const bytes = rest.subarray(0, count);
+      rest = rest.subarray(count);
+      return bytes;
+    };
+    const names = new Set<string>();
+    for await (const { name } of readPieces({ read, end: async () => {} })) names.add(name);
+    expect([...names]).toEqual(["01", "02"]);
+    await store.close();
+  },
+);
 
 test("a copy that a killed process has left is removed by the next start", async () => {
   fs.mkdirSync(join(directory, "kvorum-copy-1"));

@@ -55,7 +55,7 @@ const put = (number: number): Op => {
   return { bucket: "key", key: Buffer.of(number), value: Buffer.of(number) };
 };
 
-test("a view may be a moment that the engine keeps", async () => {
+test("a view may be a snapshot that the engine holds", async () => {
   const closed: string[] = [];
   const engine = defineEngine({
     name: "moments",
@@ -81,7 +81,7 @@ test("a view may be a moment that the engine keeps", async () => {
   expect(closed).toEqual(["view"]);
 });
 
-test("what the engine throws names the directory, and ends the store", async () => {
+test("an engine's error names the directory, and fails the store", async () => {
   const directory = join(parent, "throws");
   const engine = defineEngine({
     name: "throws",
@@ -99,7 +99,7 @@ test("what the engine throws names the directory, and ends the store", async () 
   await store.close();
 });
 
-test("damage is known by the words of LevelDB and RocksDB", async () => {
+test("corruption is recognized by the messages of LevelDB and RocksDB", async () => {
   const get = () => {
     throw new Error("Get failed: Corruption: block checksum mismatch");
   };
@@ -167,7 +167,7 @@ test.each([
   await store.close();
 });
 
-test("a module that doesn't export its engine is told", async () => {
+test("a module that doesn't export its engine is reported", async () => {
   const directory = join(parent, "unexported");
   const module = new URL("../shared/limits.ts", import.meta.url).href;
   const closed: string[] = [];
@@ -350,7 +350,7 @@ test("files in directories of the engine's own count for its size", async () => 
   await store.close();
 });
 
-test("nothing is closed under a scan", async () => {
+test("a store is not closed during a scan", async () => {
   const calls: string[] = [];
   async function* scan() {
     await delay(20);

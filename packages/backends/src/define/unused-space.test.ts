@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { UNUSED_BYTES_MIN } from "../shared/limits.ts";
 import { UnusedSpace } from "./unused-space.ts";
 
-test("a store is compacted when a quarter is unused, and again when as much was written", () => {
+test("a store is compacted when a quarter is unused, and again after as many bytes were written", () => {
   const unused = new UnusedSpace();
   const sizeBytes = 8 * UNUSED_BYTES_MIN;
   const quarter = sizeBytes / 4;

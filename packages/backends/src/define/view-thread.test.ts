@@ -61,7 +61,7 @@ async function keysOf(view: View, range = {}): Promise<number[]> {
   return keys;
 }
 
-test("moments of an engine with a module are kept and read in a thread", async () => {
+test("views of an engine with a module are held and read in a thread", async () => {
   const put = (number: number) =>
     ({ bucket: "key", key: Buffer.of(number), value: Buffer.of(number) }) as const;
   const store = await (await loadEngine(engine)).open({ directory: join(place, "store") });

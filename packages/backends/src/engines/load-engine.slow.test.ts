@@ -102,7 +102,7 @@ test.each([
     /"deletedBytesMax" is 6MB/,
   ],
   ["throw new Error('out of order');", /out of order/],
-])("a module that is none is refused: %s", async (text, reason) => {
+])("a module that is no engine is refused: %s", async (text, reason) => {
   const path = join(directory, `none-${reason.source.replaceAll(/\W/g, "")}.mjs`);
   writeFileSync(path, text);
   const error = await failureOf(path);

@@ -15,7 +15,7 @@ async function derived(name: string, expression: string) {
   return { engine: await loadEngine(path), directory: join(directory, "db") };
 }
 
-test.each(["lmdb", "leveldb"])("nothing goes around a wrapper of %s", async (name) => {
+test.each(["lmdb", "leveldb"])("no fast path bypasses a wrapper of %s", async (name) => {
   const { engine, directory } = await derived(name, "{ ...base, open: (o) => base.open(o) }");
   const backend = await engine.open({ directory });
   const view = await backend.view();
@@ -30,7 +30,7 @@ test.each(["lmdb", "leveldb"])("nothing goes around a wrapper of %s", async (nam
 test.each([
   "{ ...base, configure: (settings) => base.configure(settings) }",
   "{ ...base, open: new Proxy(base.open, {}) }",
-])("nor around %s", async (expression) => {
+])("no fast path bypasses %s", async (expression) => {
   expect((await derived("leveldb", expression)).engine).not.toHaveProperty("openToFill");
 });
 

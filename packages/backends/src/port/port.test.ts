@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { BackendError } from "./port.ts";
 
-test("an error of another copy of the package is one too", () => {
+test("a BackendError from another copy of the package is recognized", () => {
   class Other extends Error {
     override readonly name = "BackendError";
     readonly code = "NO_SPACE";

@@ -19,7 +19,7 @@ test("behaves as an array does", () => {
   expect(fifo.takeAll()).toEqual(model);
 });
 
-test("it is taken from at both ends as an array is", () => {
+test("removes from both ends as an array does", () => {
   const [fifo, array] = [new Fifo<number>(), [] as number[]];
   for (const [i, step] of [..."+++++<>>+<><<>>++<>+++<<>><"].entries()) {
     if (step === "+") for (const each of [fifo, array]) each.push(i);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { GatheredBytes } from "./gathered-bytes.ts";
 
-test("pieces come out as one, and what was given stays as it is", () => {
+test("chunks are joined into one, and the inputs stay unchanged", () => {
   const gathered = new GatheredBytes();
   const source = Buffer.from("abcdefghij");
   for (const [start, end] of [

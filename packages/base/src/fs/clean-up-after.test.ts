@@ -3,7 +3,7 @@ import { cleanUpAfter } from "./clean-up-after.ts";
 
 const failing = (code: string) => () => Promise.reject(Object.assign(new Error(code), { code }));
 
-test("the first error stays, and tells of a failed removal", async () => {
+test("the first error is kept, and mentions a failed removal", async () => {
   const error = new Error("disk full");
   expect(await cleanUpAfter(error, async () => {})).toBe(error);
   expect(await cleanUpAfter(error, failing("ENOENT"))).toHaveProperty("message", "disk full");

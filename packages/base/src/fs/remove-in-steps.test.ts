@@ -56,7 +56,7 @@ function recorded(fs: FileSystem, events: (string | number)[]): FileSystem {
   };
 }
 
-test("the name goes first, then the space in steps", async () => {
+test("a file is unlinked first, and then truncated in steps", async () => {
   const events: (string | number)[] = [];
   const fs = new MemoryFileSystem();
   await fileOf(fs, "/", SIZE_BYTES);
@@ -88,7 +88,7 @@ test("a small file is just removed, and a missing one is an error", async () => 
   });
 });
 
-test("there is a rest after each step, until there is no time for it", async () => {
+test("each step is followed by a pause, until there is no time for pauses", async () => {
   const events: (string | number)[] = [];
   const clock = new SimulatedClock();
   const fs = new MemoryFileSystem({ clock, latencyMsMax: 4, seed: 3 });
@@ -127,7 +127,7 @@ test("a power loss at any moment leaves the whole file or none", async () => {
   expect(found.none).toBeGreaterThan(3);
 });
 
-test("the machine's file system does it, too", async () => {
+test("a file is removed in steps on the real file system, too", async () => {
   const directory = scratchDirectory("remove");
   await fileOf(nodeFileSystem, directory, SIZE_BYTES);
   await removeInSteps({ fs: nodeFileSystem, directory, name: "large" });
@@ -146,7 +146,7 @@ test.each([
   expect(statSync(join(directory, "large")).size).toBe(SIZE_BYTES);
 });
 
-test("nothing is cut where the file system counts no names", async () => {
+test("nothing is truncated where the file system has no link counts", async () => {
   const fs = new MemoryFileSystem();
   await fs.makeDirectory("/d");
   await fileOf(fs, "/d", SIZE_BYTES);

@@ -30,11 +30,11 @@ test.each([1_000, 32_768, content.length])("pieces of %i bytes take few writes",
   expect([file.bytes.equals(content), file.writes]).toEqual([true, 4]);
 });
 
-test.each([0, 2, 3])("a failure of write %i is told", async (failsAt) => {
+test.each([0, 2, 3])("a failure of write %i is reported", async (failsAt) => {
   await expect(writeGathered(slowFile(failsAt), piecesOf(1_000))).rejects.toThrow("ENOSPC");
 });
 
-test("when the sender goes away, the write under way is waited for", async () => {
+test("when the sender goes away, the write in flight is awaited", async () => {
   const file = slowFile();
   await expect(writeGathered(file, piecesOf(1_000, new Error("gone")))).rejects.toThrow("gone");
   expect(file.writes).toBe(3);

@@ -22,7 +22,7 @@ test.each([
   expect(vi.getTimerCount()).toBe(0);
 });
 
-test("a period of 1000 hours comes round until it is cleared, by its callback too", () => {
+test("an interval of 1000 hours repeats until it is cleared, also by its own callback", () => {
   const periodMs = 1000 * HOUR_MS;
   let count = 0;
   const timer = nodeClock.every(periodMs, () => {
@@ -52,7 +52,7 @@ test("a long delay is cleared at any time", () => {
   expect(fired).not.toHaveBeenCalled();
 });
 
-test("a delay without end sets no timer that ends", () => {
+test("an infinite delay sets no timer that fires", () => {
   const fired = vi.fn();
   const timer = nodeClock.after(Number.POSITIVE_INFINITY, fired);
   vi.advanceTimersByTime(20 * TIMER_MS_MAX);

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { scratchDirectory } from "../testing/index.ts";
 import { nodeFileSystem } from "./file-system.ts";
 
-test("a bind mount from the same file system is elsewhere", async ({ skip }) => {
+test("a bind mount from the same file system counts as a mount point", async ({ skip }) => {
   const parent = scratchDirectory("bind");
   const [volume, place] = [join(parent, "volume"), join(parent, "d b")];
   onTestFinished(() => void spawnSync("umount", [place]));

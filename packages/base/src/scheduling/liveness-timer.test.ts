@@ -9,7 +9,7 @@ function waiting(delayMs: number) {
   return { clock, silences, timer };
 }
 
-test("silence is told once, when its time is over", () => {
+test("silence is reported once, at the timeout", () => {
   const { clock, silences } = waiting(20_000);
   clock.advance(19_999);
   expect(silences).toEqual([]);
@@ -17,7 +17,7 @@ test("silence is told once, when its time is over", () => {
   expect(silences).toEqual([20_000]);
 });
 
-test("a pause uses up one part of the time, and no more", () => {
+test("a pause of the process counts as only one part of the timeout", () => {
   const { clock, silences } = waiting(20_000);
   clock.advance(1_000);
   clock.stall(3_600_000);
@@ -27,7 +27,7 @@ test("a pause uses up one part of the time, and no more", () => {
   expect(silences).toHaveLength(1);
 });
 
-test("a sign ends the wait", () => {
+test("a sign of life ends the wait", () => {
   const { clock, silences, timer } = waiting(20_000);
   clock.advance(19_999);
   timer.clear();

@@ -22,19 +22,22 @@ function sharesBeside(requests: number, coresMax = 0.5) {
   return { job, all: job + requests };
 }
 
-test.each([0, 0.2, 0.45])("a job takes what requests of %d leave of two thirds", (requests) => {
-  for (const cores of [0.1, 0.5, 1]) expect(sharesBeside(requests, cores).all).toBeCloseTo(0.65);
-});
+test.each([0, 0.2, 0.45])(
+  "a job uses what a request load of %d leaves of two thirds of the CPU limit",
+  (requests) => {
+    for (const cores of [0.1, 0.5, 1]) expect(sharesBeside(requests, cores).all).toBeCloseTo(0.65);
+  },
+);
 
-test.each([0.64, 1])("requests of %d don't starve it", (requests) => {
+test.each([0.64, 1])("a request load of %d does not starve a job", (requests) => {
   expect(sharesBeside(requests).job).toBeCloseTo(0.14);
 });
 
-test("far below the limit it never rests", () => {
+test("far below the CPU limit a job never sleeps", () => {
   expect(sharesBeside(0.2, 4).job).toBe(1 / 4);
 });
 
-test("idle time is not saved up, a burst is not held against it for long, and a limit may go", () => {
+test("idle time is not saved up, a burst is soon forgotten, and the limit may be removed", () => {
   let [nowMs, usedMs, isLimited] = [0, 5_000, true];
   const pace = new Pacer("compaction", {
     after: vi.fn(),

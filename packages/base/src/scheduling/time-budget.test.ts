@@ -31,29 +31,29 @@ function loop() {
   return play;
 }
 
-test("on a quiet loop pieces are short, with free turns between them", () => {
+test("on an idle event loop slices are short, with free turns between them", () => {
   expect(loop()({ othersMs: 0.05 })).toEqual({ ms: 0.4, turnsPerPiece: 3 });
 });
 
-test.each([1, 4])("on a busy loop %i works get half of each turn in all", (works) => {
+test.each([1, 4])("on a busy event loop %i jobs together get half of each turn", (works) => {
   expect(loop()({ othersMs: 8, works })).toEqual({ ms: 8 / works, turnsPerPiece: 1 });
 });
 
-test("pieces shrink again when the load is gone", () => {
+test("slices shrink again when the load is gone", () => {
   const play = loop();
   play({ othersMs: 8 });
   expect(play({}).ms).toBe(0.4);
 });
 
-test("very short pieces count as other work", () => {
+test("very short slices count as other work", () => {
   expect(loop()({ othersMs: 0.3, areOthersPieces: true }).ms).toBeGreaterThan(0.6);
 });
 
-test("work that keeps to its share does not starve beside long pieces", () => {
+test("a job that stays within its budget does not starve beside long slices", () => {
   expect(loop()({ othersMs: 8, areOthersPieces: true }).ms).toBeGreaterThan(2);
 });
 
-test("one stall does not make the next pieces long", () => {
+test("one stall does not make the next slices long", () => {
   const clock = new SimulatedClock();
   const share = new TimeBudget(clock);
   clock.stall(1);

@@ -110,7 +110,7 @@ describe("injected faults", () => {
     expect(results.filter((_, i) => i % 2 === 1)).toEqual(["resolved", "EIO", "EIO", "resolved"]);
   });
 
-  test("a full medium takes what fits, and more once there is room", async () => {
+  test("a full disk takes what fits, and more once there is free space", async () => {
     const fs = new MemoryFileSystem({ capacityBytes: 3 * 4096 });
     const file = await fs.open("/file", "create");
     await file.truncate(100 * 4096);

@@ -6,7 +6,7 @@ import { limits } from "../limits.ts";
 import { KeyQueue } from "./key-queue.ts";
 import type { RecipeClient } from "./session.ts";
 
-test("when the one before gives up, a client waits for the one who holds the lock", async () => {
+test("when the waiter ahead gives up, a client waits for the holder of the lock", async () => {
   const before = ["l/holds", "l/gives-up"];
   const get = async () => {
     return { header: { revision: 9 }, kvs: before.slice(-1).map((key) => ({ key })) };

@@ -105,7 +105,7 @@ test("stopping ends the iteration and the stream", async () => {
   expect(await kept.ended).toBeUndefined();
 });
 
-test("each who keeps a lease alive hears of it, and it goes on until the last of them stops", async () => {
+test("every keep-alive of a lease gets its renewals, which go on until the last one stops", async () => {
   const clock = new SimulatedClock();
   const { lease } = client(await leaseServer([9]), clock);
   const first = lease.keepAlive(5n);
@@ -139,7 +139,7 @@ test("a lease of a known TTL is lost when its first renewal gets no response", a
   await expect(ended).resolves.toBeUndefined();
 });
 
-test("a lease that the user may not renew takes no other along", async () => {
+test("a lease that the user may not renew does not end the others", async () => {
   const { endpoint, stop } = await startFakeServer({
     leaseKeepAlive: (stream) => {
       stream.on("error", () => undefined);
@@ -217,7 +217,7 @@ test("a late response that a lease is gone does not end the keep-alive of its su
   expect((await renewals.next()).value).toMatchObject({ ID: 5n, TTL: 9 });
 });
 
-test("that response ends those who had asked for it, while later renewals are under way", async () => {
+test("a late response that a lease is gone ends only the keep-alives that asked for it", async () => {
   const { lease } = client(await leaseServer([9, 0, "silence"]));
   await lease.keepAlive(4n)[Symbol.asyncIterator]().next();
   const first = lease.keepAliveOnce(5n, { timeoutMs: 10_000 });

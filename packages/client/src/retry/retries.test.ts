@@ -45,7 +45,7 @@ test("a lease is asked for again after a time-out, unless it has an id", async (
   expect((await lease.grant(60, { timeoutMs: 30_000 })).ID).toBe(5n);
 });
 
-test("who observes an election waits out any time without a leader", async () => {
+test("an observer of an election outlasts any time without a leader", async () => {
   let reads = 0;
   const client = await clientOf({
     range(_call, done) {
@@ -70,7 +70,7 @@ test("who observes an election waits out any time without a leader", async () =>
   expect(leaders).toEqual(["e/1", "e/6"]);
 });
 
-test("a lock is given back however many tries that takes without a leader", async () => {
+test("a lock is released however many tries that takes without a leader", async () => {
   let revokes = 0;
   const header = headerAt(7);
   const put = { $case: "responsePut", value: {} } as const;
@@ -138,7 +138,7 @@ test("a response to a new call lets the waiting ones go on", async () => {
   await expect.poll(() => member.puts).toBe(2 * MANY + 1);
 });
 
-test("a learner's refusal does not", async () => {
+test("a learner's refusal does not let the waiting calls go on", async () => {
   const { member, client } = await refusedPuts();
   const details = "etcdserver: rpc not supported for learner";
   member.refusal = { code: status.FAILED_PRECONDITION, details };

@@ -261,7 +261,7 @@ test("a stream of a range that is left early ends its call", async () => {
   await expect.poll(() => isCancelled).toBe(true);
 });
 
-test("a member is given no peer URL at which etcd would end", async () => {
+test("a peer URL that would crash etcd is not sent", async () => {
   const { cluster } = client({ endpoints: [await deadEndpoint()] });
   const update = cluster.memberUpdate(1n, ["http://a:2380", "http://b:2380/"]);
   await expect(update).rejects.toThrow('"http://b:2380/" is no peer URL');
@@ -305,7 +305,7 @@ test("a write is not sent any more once its caller has given up", async () => {
   expect(puts).toBe(1);
 });
 
-test("who gives up takes nobody's token along", async () => {
+test("a caller that gives up does not cost other calls their token", async () => {
   let logins = 0;
   const endpoint = await server({
     authenticate: (_call, done) => {
@@ -323,7 +323,7 @@ test("who gives up takes nobody's token along", async () => {
   expect(logins).toBe(2);
 });
 
-test("who waits for the login of another call keeps to his own time-out and signal", async () => {
+test("a call that waits for another call's login keeps its own timeout and signal", async () => {
   const endpoint = await server({ authenticate: () => undefined });
   const { kv } = client({ endpoints: [endpoint], auth: { username: "u", password: "p" } });
   kv.get("a").catch(() => undefined);
@@ -332,7 +332,7 @@ test("who waits for the login of another call keeps to his own time-out and sign
   await expect(kv.get("a", { signal })).rejects.toMatchObject({ code: "CANCELLED" });
 });
 
-test("a time-out beyond what gRPC can say is none", async () => {
+test("a timeout too long for gRPC means no timeout", async () => {
   const { kv } = client({ endpoints: [await server(responding)] });
   await expect(kv.get("a", { timeoutMs: Number.MAX_SAFE_INTEGER })).resolves.toBeDefined();
 });

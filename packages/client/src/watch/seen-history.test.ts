@@ -90,7 +90,7 @@ async function watching(options: Partial<ClientOptions> = {}) {
   return { client, next, watcher, reader, first };
 }
 
-test("a new stream names the newest header with the token of the stream that brought it", async () => {
+test("a new stream sends the newest header, with the token of the stream that delivered it", async () => {
   const { next, reader, first } = await watching();
   // A watcher that catches up gets older revisions.
   await first.progress(reader, 11);

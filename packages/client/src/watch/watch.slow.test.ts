@@ -87,7 +87,7 @@ test("a broken stream is resumed after the last revision seen, at another endpoi
   expect(starts).toEqual([0, 13]);
 });
 
-test("a watch from now on means the same now after a break without events", async () => {
+test("a watch from now on keeps its start revision after a break without events", async () => {
   const starts: number[] = [];
   const endpoint = await watchServer((created, nth) => {
     starts.push(created.request.startRevision);
@@ -98,7 +98,7 @@ test("a watch from now on means the same now after a break without events", asyn
   expect(starts).toEqual([0, 11]);
 });
 
-test("the pieces of a response come as one, and only then count as seen", async () => {
+test("the fragments of a response are joined, and only then count as seen", async () => {
   const starts: number[] = [];
   const endpoint = await watchServer((created, nth) => {
     starts.push(created.request.startRevision);
@@ -285,7 +285,7 @@ test.each([
   await expect.poll(() => starts).toEqual([from, next]);
 });
 
-test("events behind a notification of progress that came too early set the place", async () => {
+test("events that follow a premature progress notification set the resume revision", async () => {
   const starts: number[] = [];
   const endpoint = await watchServer((created, nth) => {
     starts.push(created.request.startRevision);
@@ -362,7 +362,7 @@ test("after a first refusal an ordinary server is asked for many watchers at onc
     .toEqual(["c 1000008"]);
 });
 
-test("a quiet watch comes back at the progress that it was told, and shows none of it", async () => {
+test("a quiet watch resumes at its last progress notification, and hides these from its reader", async () => {
   const starts: number[] = [];
   const endpoint = await watchServer((created, nth) => {
     const { stream, request } = created;

@@ -39,7 +39,7 @@ COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); __demo_complete; printf '%s\\n' "\${C
   return ran.stdout.toString().trim().split("\n");
 }
 
-test("bash asks with the words that it took apart put together", () => {
+test("bash rejoins the words that it has split before it asks for completions", () => {
   expect(bash(["demo", "--endpoints", "a", ":", "1,b", ":", "2", "ge"])).toEqual(["get"]);
   expect(bash(["demo", "put", "--load", "="])).toEqual(["small", "large"]);
 });

@@ -24,7 +24,7 @@ test.each([
   expect(scan(line)).toEqual(scan(usual));
 });
 
-test("help is a word before a verb, and an argument behind it", () => {
+test("help is a command before a verb, and an argument after it", () => {
   expect(scan("--hex help lock l -- x")).toEqual(scan("--hex lock --help l -- x"));
   expect(scan("--help -- del k").args).toEqual([]);
   expect(scan("get help")).toMatchObject({ args: ["help"], flags: [] });

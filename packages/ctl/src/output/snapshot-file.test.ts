@@ -6,7 +6,7 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { writeSnapshotFile } from "./snapshot-file.ts";
 
-test("a save takes the place of a leftover, and not of one that is under way", async () => {
+test("a save replaces a leftover file, but not that of a save in progress", async () => {
   const directory = scratchDirectory("save");
   const path = join(directory, "backup.db");
   writeFileSync(`${path}.part`, "left by a kill");
@@ -29,7 +29,7 @@ test("a save takes the place of a leftover, and not of one that is under way", a
   expect(readdirSync(directory)).toEqual(["backup.db"]);
 });
 
-test("a file that has taken its place does not become the backup", async () => {
+test("a file that has replaced the partial one does not become the backup", async () => {
   const directory = scratchDirectory("save");
   const path = join(directory, "backup.db");
   writeFileSync(path, "older");

@@ -55,7 +55,7 @@ const enter = (key: string) => {
   return ask("enter", { body, headers: { "Content-Length": String(body.length) } });
 };
 
-it("gives the console to who has exchanged a key, and a key is good for one exchange", async () => {
+it("serves the console to a browser that has exchanged a key, which works only once", async () => {
   const key = keys.createKey();
   expect((await ask("ui/")).status).toBe(401);
   expect((await ask("v3/kv/range", { body: "{}" })).body).toMatch("cookie");

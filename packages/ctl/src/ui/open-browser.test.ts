@@ -7,7 +7,7 @@ import { openBrowser } from "./open-browser.ts";
 const ADDRESS = "http://127.0.0.1:1/folder/#secret";
 
 test.skipIf(process.platform !== "linux")(
-  "the browser is led by a file to the address",
+  "the browser reaches the address through a redirecting file",
   async () => {
     const directory = scratchDirectory("browser");
     const [browser, told] = [join(directory, "xdg-open"), join(directory, "told")];

@@ -57,13 +57,13 @@ test("what is small, or comes first in a turn, is read at once", () => {
   expect(served).toEqual(["first", "small"]);
 });
 
-test("a turn has its least, however long it takes", () => {
+test("each turn reads a minimum, however long that takes", () => {
   const { served, connect } = serve(100, { ...LIMITS, readTurnBytesMin: 128 * KIB });
   for (const name of ["a", "b", "c"]) connect(name).send(64);
   expect(served).toEqual(["a", "b"]);
 });
 
-test("those that wait are read in turns, a share each", () => {
+test("waiting sockets are read in turns, a slice each", () => {
   const { served, connect, turn, clock, readScheduler } = serve(0.1);
   connect("first").send(128);
   const [a, b] = [connect("a"), connect("b")];
@@ -78,7 +78,7 @@ test("those that wait are read in turns, a share each", () => {
   );
 });
 
-test("a socket waits while much of its connection, or of all, is held", () => {
+test("a socket waits while its connection, or all together, hold much memory", () => {
   const { connect, turn } = serve(1);
   connect("first").send(64);
   const [a, b] = [connect("a"), connect("b")];
@@ -90,7 +90,7 @@ test("a socket waits while much of its connection, or of all, is held", () => {
   expect(a.reader.backlog).toBe(undefined);
 });
 
-test("of a connection that is closed nothing more is read", () => {
+test("nothing more is read from a closed connection", () => {
   const { served, connect, turn, readScheduler } = serve(1);
   connect("first").send(64);
   const [a, b] = [connect("a"), connect("b")];

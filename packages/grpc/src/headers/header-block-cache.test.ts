@@ -63,7 +63,7 @@ it("finds exactly what was stored, whatever shares its slot", () => {
   expect(cache.get(long, 0, 101, 7)).toBeUndefined();
 });
 
-it("a block that is kept holds none of Node's pool", () => {
+it("a cached block holds no memory of Node's Buffer pool", () => {
   const block = encodeFields(requestFields("/test.Echo/Unary"));
   const placeInPool = () => Buffer.allocUnsafe(8).byteOffset;
   // So that the pool is not used up in between.

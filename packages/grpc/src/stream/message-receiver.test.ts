@@ -12,7 +12,7 @@ import {
 } from "../testing/raw-client.ts";
 import type { Method, UnaryCall } from "../types.ts";
 
-it("a call that waits holds none of the bytes that its request was read with", async () => {
+it("a waiting call holds none of the buffer that its request was read into", async () => {
   let waiting: UnaryCall | undefined;
   const wait: Method = {
     kind: "unary",

@@ -71,7 +71,7 @@ describe.each(["memory", "lmdb", "leveldb", "sqlite"])("on %s", (engine) => {
     expect(await outcomes(opened)).toEqual(["whole", "whole", "whole"]);
   });
 
-  test("nor do they hide one", async () => {
+  test("puts and deletions around the view's creation hide no loss", async () => {
     const { buffered, put, lose, view } = await filled(engine);
     await lose(REVISIONS, 0);
     const opening = view();

@@ -71,7 +71,7 @@ test("beside few requests a compaction works all the time, in short slices", asy
   expect(share).toBeGreaterThan(0.9);
 });
 
-test("it stays below a CPU limit, unless it has no time to lose", async () => {
+test("a compaction stays below a CPU limit, unless it is urgent", async () => {
   const load = { turnMs: 0.05, requestsOfMs: 1, coresMax: 0.5 };
   expect((await workBeside(load)).share).toBeCloseTo(0.325);
   const revisions = 3 * limits.compactionPatienceMin;
@@ -80,14 +80,14 @@ test("it stays below a CPU limit, unless it has no time to lose", async () => {
 });
 
 test.each([1, 5, 20])(
-  "it takes a seventh of a busy event loop whose turns last %d ms",
+  "a compaction takes a seventh of a busy event loop whose turns last %d ms",
   async (turnMs) => {
     const { share } = await workBeside({ turnMs, requestsOfMs: 100 });
     expect(share).toBeCloseTo(1 / (1 + limits.compactionPauseFactor), 2);
   },
 );
 
-test("far behind the writes it takes whole slices, and pauses no more", async () => {
+test("far behind the writes a compaction takes whole slices, without pauses", async () => {
   const revisions = 2 * limits.compactionPatienceMin;
   const { longestMs, share } = await workBeside({ turnMs: 1, requestsOfMs: 100, revisions });
   expect(longestMs).toBe(limits.compactionSliceSteps * STEP_MS);
@@ -100,7 +100,7 @@ test("the compaction of many revisions has more time", async () => {
   expect((await workBeside({ ...load, covered: 3_600_000 })).share).toBeLessThan(0.2);
 });
 
-test("many records in few revisions hurry it, too, unless it covers many older ones", async () => {
+test("many records in few revisions also hurry a compaction, unless it covers many older ones", async () => {
   const load = { turnMs: 1, requestsOfMs: 10, put: 2 * limits.compactionPatienceMin };
   expect((await workBeside(load)).share).toBeGreaterThan(0.5);
   expect((await workBeside({ ...load, held: 3_600_000 })).share).toBeLessThan(0.2);

@@ -291,7 +291,7 @@ describe("beside other work", () => {
     expect(working.duringPause).toHaveBeenCalled();
   });
 
-  test("does those together that are asked for while one goes on", async () => {
+  test("merges the compactions that are requested while one runs", async () => {
     const revisions: unknown[] = [];
     await opened.close();
     opened = await openStore({

@@ -50,7 +50,7 @@ test("a store that closes does not wait for the rest of a hash", async () => {
   await closed;
 });
 
-test("nor when a compaction waits for that hash", async () => {
+test("a closing store does not wait for a hash that a compaction waits for", async () => {
   const { store, backend } = opened;
   for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
   await opened.buffered.flush();
@@ -77,7 +77,7 @@ test("a compaction that is hurried ends the hashes that it waits for, and no oth
   await done;
 });
 
-test("a compaction whose hash can't be read for a moment goes on without", async () => {
+test("a compaction goes on without its hash if that can't be read for a moment", async () => {
   const { store, backend } = opened;
   for (let i = 0; i < 6; i++) store.put(putOf("k", `${i}`));
   await opened.buffered.flush();

@@ -20,14 +20,14 @@ test.each([undefined, 2 ** 18])("any revisions come back in order, in groups of 
   expect(taken).toEqual(added.sort((a, b) => a[0] - b[0] || a[1] - b[1] || +a[2] - +b[2]));
 });
 
-test("millions of them take no heap to speak of", () => {
+test("millions of revisions take almost no heap", () => {
   const dead = new RevisionSet();
   const before = process.memoryUsage().heapUsed;
   for (let main = 0; main < 8_000_000; main++) dead.add(main, 0, false);
   expect(process.memoryUsage().heapUsed - before).toBeLessThan(8 * dead.count);
 });
 
-test("those of one long revision are sorted in steps", () => {
+test("the records of one long revision are sorted in steps", () => {
   const dead = new RevisionSet();
   for (let i = 0; i < 100_000; i++) dead.add(7, (i * 7_919) % 100_000, true);
   let steps = 1;

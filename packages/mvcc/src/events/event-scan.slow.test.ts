@@ -71,7 +71,7 @@ test("reads that follow one another share views, and scan each record once", asy
   expect(timers.size).toBe(0);
 });
 
-test("the engine scans ahead of them, by one load", async () => {
+test("the engine prefetches one batch ahead of consecutive reads", async () => {
   const { engine, read, loaded } = await restarted();
   await read(await read(2));
   await loaded();

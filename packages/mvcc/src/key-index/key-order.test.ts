@@ -36,7 +36,7 @@ test("sorts random texts with long common prefixes", () => {
   expect(sorted(texts)).toEqual(expected);
 });
 
-test("sorts texts of which each step tells only one from the others", () => {
+test("sorts texts of which each step separates only one from the rest", () => {
   const longest = `${"a".repeat(40_000)}bbbb`;
   const texts = Array.from({ length: 10_000 }, (_, i) => longest.slice(-4 * (i + 1)));
   expect(Array.from(orderOfTexts(texts))).toEqual(texts.map((_, i) => i).reverse());

@@ -73,7 +73,7 @@ test("a slice of a checkpoint ends early among long revision lists", async () =>
   expect(keysOfSlices.reduce((sum, keys) => sum + keys)).toBe(100);
 });
 
-test("so does a step through the tombstones that a compaction will forget", () => {
+test("a step through the tombstones that a compaction will drop ends early, too", () => {
   const { index, revision } = churned({ keys: 100, generations: 1_000 });
   const steps = [...index.deadTombstones({ above: 0, at: revision + 1 })];
   expect(Math.max(...steps.map((some) => some.length))).toBeLessThanOrEqual(5_000);
@@ -83,7 +83,7 @@ test("so does a step through the tombstones that a compaction will forget", () =
 /** Keys of 10 kB, in ascending order. */
 const LONG_KEYS = Array.from({ length: 1_000 }, (_, i) => `${1_000 + i}`.padEnd(10_000, "x"));
 
-test("and a step through deleted keys that are long", () => {
+test("a step through long deleted keys ends early, too", () => {
   const index = new TreeIndex();
   for (const [i, key] of LONG_KEYS.entries()) {
     index.put(key, 2 * i + 2, 0, 0n);
@@ -158,7 +158,7 @@ test("a loaded index has no more leaves of long keys than a running one", () => 
   expect(append).toHaveBeenCalledTimes(4);
 });
 
-test("watched keys too long for V8 to hash are told apart, and are no keys of a map", () => {
+test("watched keys too long for V8 to hash are distinguished, without being keys of a Map", () => {
   const keys = ["a", "b", "c"].map((last) => last.padStart(17_000, "x"));
   const index = new SelectorIndex();
   const set = vi.spyOn(Map.prototype, "set");

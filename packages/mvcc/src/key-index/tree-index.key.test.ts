@@ -39,7 +39,7 @@ function kept(index: TreeIndex, at: number): string | undefined {
   return found[0];
 }
 
-test("finds the revision that each time sees", () => {
+test("finds the version that is visible at each revision", () => {
   const index = example();
   const times = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 99];
   expect(times.map((at) => seen(index, at))).toEqual([

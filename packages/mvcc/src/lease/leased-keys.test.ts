@@ -24,7 +24,7 @@ test("chunks have the keys as of the call, whatever changes before they are read
   expect(textsOf(chunks)).toEqual(before);
 });
 
-test.each([1, 2, 3])("has what a set for each lease has, seed %i", (seed) => {
+test.each([1, 2, 3])("agrees with a model that has a Set for each lease, seed %i", (seed) => {
   const prng = createPrng(seed);
   const keys = new LeasedKeys();
   const model = new Map(LEASES.map((lease) => [lease, new Set<string>()]));

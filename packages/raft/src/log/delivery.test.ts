@@ -37,7 +37,7 @@ test("an application that keeps up gets everything from memory", () => {
   expect(reads).toEqual([]);
 });
 
-test("entries count with their objects", () => {
+test("entries count with their object overhead", () => {
   expect(open(onDisk, 100).drain({ applies: false })).toEqual(onDisk.slice(0, 2));
 });
 
@@ -60,7 +60,7 @@ test("a conf change in the backlog is known, and wins over the entry that it rep
   expect(log.hasUnappliedConfChange()).toBe(false);
 });
 
-test("a snapshot takes the place of what was read back", () => {
+test("a snapshot replaces the entries that were read back", () => {
   const { log, delivery, drain } = open();
   drain({ applies: false });
   log.appliedTo(3);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { EntryType } from "../types.ts";
 import { FollowerProgress } from "./follower-progress.ts";
 
-test("tiny entries fill the bytes in flight with their objects", () => {
+test("tiny entries count toward the bytes in flight with their object overhead", () => {
   const bounds = { inflightMessagesMax: 512, inflightBytesMax: 1_000, entryOverheadBytes: 200 };
   const progress = new FollowerProgress(2n, { next: 1, ...bounds });
   progress.becomeReplicate();

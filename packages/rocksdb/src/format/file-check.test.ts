@@ -94,7 +94,7 @@ describe.skipIf(missing !== undefined)("the files that this release of RocksDB w
   });
 });
 
-test("any bytes as an index give handles, at most one a byte", async () => {
+test("any bytes read as an index give at most one handle for each byte", async () => {
   const property = fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
     const block = Buffer.concat([bytes, Buffer.alloc(bytes.length % 2 === 0 ? 4 : 0)]);
     expect(readIndex(block).length).toBeLessThanOrEqual(bytes.length);

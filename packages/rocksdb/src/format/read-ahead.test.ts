@@ -135,7 +135,7 @@ test("a scan goes on beside files that are removed, empty, or of another bucket"
   expect(seen.upTo.get("2.blob")).toBeLessThan(10_000);
 });
 
-test("any bytes as records lead forward, or end the file", async () => {
+test("parsing any bytes as records advances, or ends the file", async () => {
   const mostlyZeros = fc.array(fc.constantFrom(0, 0, 0, 0, 0, 0, 1, 40, 255), { size: "large" });
   const property = fc.property(mostlyZeros, (bytes) => {
     expect(recordsIn(Buffer.from(bytes))?.sizeBytes ?? 32).toBeGreaterThanOrEqual(32);

@@ -41,7 +41,7 @@ describe.skipIf(!isLinux)("held files", () => {
     await held.close();
   });
 
-  test("one that was removed is freed in steps, and so is a later one", async () => {
+  test("a removed file is freed in steps, and so is a later one", async () => {
     fs.rmSync(path);
     await vi.waitFor(() => expect(openFilesIn(directory)).toEqual([]), PATIENCE);
     expect(sizes()).toEqual([3, 2, 1, 0]);
@@ -49,7 +49,7 @@ describe.skipIf(!isLinux)("held files", () => {
     await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0, 3, 2, 1, 0]), PATIENCE);
   });
 
-  test("they are freed in large steps once much more was removed meanwhile", async () => {
+  test("files are freed in large steps once much more was removed meanwhile", async () => {
     const [second, later] = [await holdNew("2.blob"), await holdNew("3.blob")];
     fs.truncateSync(second, 2 * URGENT_STEP_BYTES);
     fs.truncateSync(later, BEHIND_BYTES);
@@ -59,7 +59,7 @@ describe.skipIf(!isLinux)("held files", () => {
     await vi.waitFor(() => expect(sizes().slice(0, 6)).toEqual(expected), PATIENCE);
   });
 
-  test("one that a copy of the store has stays whole until that is gone", async () => {
+  test("a file that a copy of the store links to stays whole until the copy is gone", async () => {
     const link = join(directory, "copy");
     fs.linkSync(path, link);
     fs.rmSync(path);
@@ -70,19 +70,19 @@ describe.skipIf(!isLinux)("held files", () => {
     await vi.waitFor(() => expect(sizes()).toEqual([3, 2, 1, 0]), PATIENCE);
   });
 
-  test("none is held where the file system counts no names", async () => {
+  test("no file is held where the file system has no link counts", async () => {
     vi.mocked(stat).mockResolvedValueOnce({ nlink: 0 } as fs.Stats);
     await holdNew("2.blob");
     expect(openFilesIn(directory)).toEqual(["1.blob"]);
   });
 
-  test("one that NFS hides instead of removing it is let go", async () => {
+  test("a file that NFS hides instead of removing it is released", async () => {
     fs.renameSync(path, join(directory, ".nfs000000000012ab3400000001"));
     await vi.waitFor(() => expect(openFilesIn(directory)).toEqual([]), PATIENCE);
     expect(sizes()).toEqual([]);
   });
 
-  test("one that somebody still reads stays whole, and is let go", async () => {
+  test("a file that is still being read stays whole, and is released", async () => {
     const reader = fs.openSync(path, "r");
     fs.rmSync(path);
     await freeAnother();
@@ -91,14 +91,14 @@ describe.skipIf(!isLinux)("held files", () => {
     expect(openFilesIn(directory)).toEqual([]);
   });
 
-  test("one that can't be cut is let go, and the others are still held", async () => {
+  test("a file that can't be truncated is released, and the others are still held", async () => {
     await holdNew("2.blob");
     cuts().mockRejectedValueOnce(new Error("EIO"));
     fs.rmSync(path);
     await vi.waitFor(() => expect(openFilesIn(directory)).toEqual(["2.blob"]), PATIENCE);
   });
 
-  test("a close leaves no file open and cuts none that is there", async () => {
+  test("a close leaves no file open and truncates none that still has a name", async () => {
     await held.hold(path);
     expect(openFilesIn(directory)).toEqual(["1.blob"]);
     await held.close();

@@ -237,14 +237,14 @@ test("a corrupt store is kept if the start takes up the store of an interrupted 
   expect(kept).toEqual([...old, "error.txt"].sort());
 });
 
-test("a start that finds no store makes none, so that the real one can be put back", async () => {
+test("a start that finds no store creates none, so that the real one can be put back", async () => {
   files.renameSync(at("db"), at("../away"));
   await expect(start()).rejects.toThrow("has lost its data");
   files.renameSync(at("../away"), at("db"));
   expect(await start()).toBe(POSITION.index);
 });
 
-test("who has made the engine's directory a link is told where a snapshot would go", async () => {
+test("if the engine's directory is a link, the start says where a snapshot would go", async () => {
   files.renameSync(at("db"), at("../disk"));
   files.symlinkSync(at("../disk"), at("db"));
   expect(await start()).toBe(POSITION.index);

@@ -72,7 +72,7 @@ test("the committer hears of the log's writes", async () => {
   expect(logWritten).toHaveBeenCalled();
 });
 
-test("a member whose content can't be read leaves nothing open, and can be opened once it can", async () => {
+test("a member whose content can't be read leaves nothing open, and opens once it is readable", async () => {
   const place = new Place();
   await closeMember(await openMember(place.options()));
   expect(place.open).toEqual({ directories: 0, engines: 0 });

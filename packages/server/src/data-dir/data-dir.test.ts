@@ -117,7 +117,7 @@ describe("openDataDir", () => {
     ["This is the data directory of a K", "FOREIGN_DATA"],
     ["This is the data directory of a Kvorum member.", undefined],
     [`This is the data directory of a Kvorum member${"\0".repeat(8192)}`, "FOREIGN_DATA"],
-  ])("tells a text of its own from a database: %j", async (text, code) => {
+  ])("distinguishes its own marker text from a database: %j", async (text, code) => {
     await fs.makeDirectory("/data/member/snap");
     await fs.writeFile("/data/member/snap/db", Buffer.from(text));
     const found = await open("lmdb").then(
@@ -185,7 +185,7 @@ describe("openDataDir", () => {
   });
 
   test.each([undefined, "/unmounted/wal"])(
-    "an engine file that names no store costs none, with the log in %s",
+    "an engine file that names no store causes no store to be removed, with the log in %s",
     async (walDir) => {
       const name = "db-00000000000000c81";
       await useStore(fs, await open("lmdb"), name);

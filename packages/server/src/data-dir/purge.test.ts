@@ -32,7 +32,7 @@ test("a crash leaves whole files, and none older than one that is gone", async (
   expect([...counts].sort()).toEqual([1, 2, 3, 4]);
 });
 
-test("in a hurry it ends with the file under way", async () => {
+test("a hurried purge ends after the current file", async () => {
   const clock = new SimulatedClock();
   const fs = new MemoryFileSystem({ clock, latencyMsMax: 2, seed: 5 });
   const create = filled(fs);

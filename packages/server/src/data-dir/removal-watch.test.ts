@@ -28,7 +28,7 @@ test.each([
   ["/m", "/m/wal"],
   ["/m/wal/0-0.wal", "/m/wal"],
   ["/m/db", "/m/db"],
-])("the removal of %s is told once", async (removed, named) => {
+])("the removal of %s is reported once", async (removed, named) => {
   const { fs, faults, look } = await watched();
   await look();
   expect(faults).toEqual([]);
@@ -37,7 +37,7 @@ test.each([
   expect(faults).toEqual([expect.stringContaining(`${named} was removed or moved`)]);
 });
 
-test("a directory that a snapshot replaces during a look is not missed", async () => {
+test("a directory that a snapshot replaces during a check is not reported as removed", async () => {
   const { fs, engine, faults, look } = await watched();
   const stat = fs.stat.bind(fs);
   fs.stat = async (path) => {
@@ -52,7 +52,7 @@ test("a directory that a snapshot replaces during a look is not missed", async (
   expect([engine.directory, faults]).toEqual(["/m/db-1", []]);
 });
 
-test("neither is one that can't be looked at, or that goes after the stop", async () => {
+test("a directory that can't be checked, or is removed after the stop, is not reported", async () => {
   const { fs, faults, watch, look } = await watched();
   const { list } = fs;
   fs.list = () => Promise.reject(Object.assign(new Error("too many files"), { code: "EMFILE" }));

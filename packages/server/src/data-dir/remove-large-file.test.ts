@@ -11,7 +11,7 @@ beforeEach(async () => {
   await fs.writeFile(PATH, Buffer.alloc(2 * FREE_STEP_BYTES));
 });
 
-test("nobody waits for the steps, and their failure spares a new file of that name", async () => {
+test("a removal does not wait for its steps, whose failure spares a new file of that name", async () => {
   const file = await fs.open(PATH, "read-write");
   const close = vi.spyOn(file, "close");
   const failures: ((error: Error) => void)[] = [];
@@ -26,11 +26,14 @@ test("nobody waits for the steps, and their failure spares a new file of that na
   expect(await fs.list("/snap")).toEqual(["tmp1"]);
 });
 
-test.each(["open", "syncDirectory"] as const)("it goes although %s fails", async (call) => {
-  vi.spyOn(fs, call).mockRejectedValue(new Error("EMFILE"));
-  await removeLargeFile(fs, PATH);
-  expect(await fs.list("/snap")).toEqual([]);
-});
+test.each(["open", "syncDirectory"] as const)(
+  "a file is removed although %s fails",
+  async (call) => {
+    vi.spyOn(fs, call).mockRejectedValue(new Error("EMFILE"));
+    await removeLargeFile(fs, PATH);
+    expect(await fs.list("/snap")).toEqual([]);
+  },
+);
 
 test("a missing file is an error", async () => {
   await expect(removeLargeFile(fs, "/snap/other")).rejects.toMatchObject({ code: "ENOENT" });

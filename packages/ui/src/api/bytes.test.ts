@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { bytesFromBase64, bytesOfText, bytesToBase64, NO_END, prefixEnd, textOf } from "./bytes.ts";
 
-test("the range of a prefix ends behind all that begin with it", () => {
+test("the range of a prefix ends after all keys that begin with it", () => {
   expect(prefixEnd("/a/")).toBe("/a0");
   expect(prefixEnd("a\xff\xff")).toBe("b");
   expect(prefixEnd("\xff")).toBe(NO_END);

@@ -40,7 +40,7 @@ async function resume(...streams: readonly Served[]): Promise<string[]> {
   return requests;
 }
 
-test("each stream names what the last one has shown", async () => {
+test("each stream sends the history that the previous one has seen", async () => {
   const requests = await resume({ revision: 9, token: "A" }, { revision: 9 }, { revision: 10 });
   expect(requests).toEqual(["0:0:", "3:9:A", "3:9:"]);
 });

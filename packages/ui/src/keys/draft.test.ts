@@ -45,7 +45,7 @@ const putOf = (request: unknown) => (request as TxnRequest).success[0]?.request_
 const compared = (revision: string) =>
   expect.objectContaining({ compare: [expect.objectContaining({ mod_revision: revision })] });
 
-test("a change that came in between is kept, and replaced only by who has seen it", async () => {
+test("a concurrent change is kept, and replaced only by a user who has seen it", async () => {
   const theirs = { key: "aw==", value: "bmV3", mod_revision: "8", version: "3" };
   const { writes, requests } = writesOf(
     seen,

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { bytesToBase64 } from "../api/bytes.ts";
 import { LiveState } from "./live-state.ts";
 
-test("of large changes fewer lines are kept, the newest", async () => {
+test("large changes leave fewer lines, and the newest are kept", async () => {
   const clock = new SimulatedClock();
   const kv = { key: bytesToBase64("k"), value: bytesToBase64("x".repeat(2 ** 20)), version: "1" };
   const state = new LiveState(clock, async function* () {
@@ -72,7 +72,7 @@ test("a restart shows a replayed change once", async () => {
   expect(keys()).toEqual(["a"]);
 });
 
-test("no watch starts from what is no revision", () => {
+test("no watch starts from an invalid revision", () => {
   const { state, watches } = liveScreen();
   state.fromRevision.value = "99999999999999999999";
   state.start();

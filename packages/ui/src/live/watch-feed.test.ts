@@ -109,7 +109,7 @@ describe("a watch", () => {
     expect((await follow(streams, 3)).hasTime).toEqual([false, false, true, false, true]);
   });
 
-  test("takes an error that nobody knows for a break", async () => {
+  test("treats an unknown error as a broken connection", async () => {
     const internal = new CallError(13, "Received RST_STREAM with code 2");
     const { starts, ends } = await follow([[created(4), put(5), internal], [created(6)]]);
     expect(starts.slice(0, 2)).toEqual(["0", "6"]);

@@ -10,7 +10,7 @@ import {
   secondsText,
 } from "./number-text.ts";
 
-test("figures have the digits that count", () => {
+test("numbers are shown with their significant digits", () => {
   expect([1, 999, 1_234, 99_960, 2_147_483_648].map(bytesText)).toEqual([
     "1 byte",
     "999 bytes",

@@ -115,7 +115,7 @@ test("a deletion behind 100,000 versions is found without reading them", async (
   expect(counts.reads).toBeLessThan(40);
 });
 
-test("a short life behind a long one is not passed over", async () => {
+test("a short generation of a key behind a long one is not skipped", async () => {
   const life = Array.from({ length: 5_001 }, (_, i) => i + 2);
   const { walk } = walkThrough({ lives: [life, [20_000, 20_001], [25_000, 25_002], [30_000]] });
   await walk.more();

@@ -74,7 +74,7 @@ test("the parts cover all keys, and are cut where tables begin", async () => {
   expect(progress).toEqual(parts.map((doneBytes) => ({ doneBytes, totalBytes })));
 });
 
-test("it rests only while it may not hurry", async () => {
+test("a defragmentation pauses only while it is not allowed to hurry", async () => {
   const steps = new Defragmentation(directory);
   const rest = vi.spyOn(steps, "rest");
   const maySkipPauses = () => rest.mock.calls.length === 0;
@@ -90,7 +90,7 @@ test("no part begins during a long backlog, and a short one holds none up", asyn
   expect(partsMeanwhile).toEqual([0, 0, 0, 1, 2]);
 });
 
-test("closing the store ends it after the part under way", async () => {
+test("closing the store ends a defragmentation after the current part", async () => {
   const steps = new Defragmentation(directory);
   let ended: Promise<void> | undefined;
   const defragmentation = steps.run(() =>
@@ -176,7 +176,7 @@ test("a store gives the space of deleted records back by itself", async () => {
   await backend.close();
 });
 
-test("so it does after few deletions, if it is told that their records were large", async () => {
+test("a store reclaims space after few deletions if it is told that their records were large", async () => {
   const place = { directory: join(parent, "large") };
   const bytes = 1_000_000;
   const puts = Array.from({ length: 20 }, (_, i): Op => {

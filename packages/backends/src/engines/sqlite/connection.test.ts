@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { openConnection } from "./connection.ts";
 import { SQLITE_MMAP_BYTES } from "./limits.ts";
 
-test("a sync is one of the drive, also on macOS", () => {
+test("a sync flushes the drive's cache, also on macOS", () => {
   const connection = openConnection(":memory:");
   expect(connection.pragma("fullfsync", { simple: true })).toBe(1);
   connection.close();

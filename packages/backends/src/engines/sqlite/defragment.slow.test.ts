@@ -66,7 +66,7 @@ test("free pages before the used ones are given back, with a short journal meanw
   await store.close();
 });
 
-test("it waits for a view that keeps the journal from being emptied", async () => {
+test("a defragmentation waits for a view that keeps the journal from being emptied", async () => {
   const { store, sizeOf } = await halfFree();
   const before = store.stat();
   const view = await store.view();
@@ -82,7 +82,7 @@ test("it waits for a view that keeps the journal from being emptied", async () =
   await store.close();
 });
 
-test("its caller can end that wait", async () => {
+test("the caller can end a defragmentation's wait for a view", async () => {
   const { store } = await halfFree();
   const view = await store.view();
   let before = -1;
@@ -95,7 +95,7 @@ test("its caller can end that wait", async () => {
   await store.close();
 });
 
-test("what it frees beside a view is given back behind that, without a write", async () => {
+test("space that is freed while a view is open is reclaimed after it closes, without a write", async () => {
   const { store, sizeOf } = await halfFree(RECORDS / 10);
   const before = store.stat();
   const view = await store.view();

@@ -5,7 +5,7 @@ import type { FastBackend } from "../../port/fast-paths.ts";
 import type { Op } from "../../port/port.ts";
 
 test.for(["lmdb", "leveldb", "sqlite"])(
-  "%s needs nothing of a commit once it has said so",
+  "%s no longer reads a commit's memory once it has reported the copy",
   async (name) => {
     const directory = scratchDirectory("copied");
     const backend: FastBackend = await (await loadEngine(name)).open({ directory });

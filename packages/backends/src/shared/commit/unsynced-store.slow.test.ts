@@ -97,7 +97,7 @@ describe.each([
   });
 
   // After a failed sync the next one may succeed, though the pages never reached the disk.
-  test("a sync that fails is told, whichever it was", async () => {
+  test("any sync that fails is reported", async () => {
     const failure = Object.assign(new Error("EIO: i/o error, fdatasync"), { code: "EIO" });
     (await spyOnSyncs()).mockRejectedValueOnce(failure);
     const filling = await engine.openToFill!({ directory });

@@ -104,7 +104,7 @@ test.each(ENGINES)(`%s: no damaged page is an error (seed ${seed})`, async (engi
   expect(damaged).toBeGreaterThan(100 * CHOSEN.length);
 });
 
-test("a way that goes round in a circle ends", () => {
+test("a cycle of pages ends the search", () => {
   const descriptor = openSync(process.execPath, "r");
   let steps = 0;
   const tree = { descriptor, pageBytes: PAGE_BYTES, root: 0, next: () => [steps++ % 2] };
@@ -137,7 +137,7 @@ test.each([
   expect(given.join(" ")).toBe(hints);
 });
 
-test("without a free descriptor lmdb does without", async () => {
+test("lmdb skips prefetching when no descriptor is free", async () => {
   const { path } = await filled("lmdb");
   const advise = vi.fn();
   const open = vi.spyOn(fs, "openSync").mockImplementation(() => {
@@ -153,7 +153,7 @@ test("without a free descriptor lmdb does without", async () => {
   expect(advise).not.toHaveBeenCalled();
 });
 
-test("it pays for many keys, as long as the process reads from a disk", () => {
+test("prefetching is used for many keys, as long as the process reads from a disk", () => {
   let blocks = 0;
   const readAhead = new ReadAhead({ warn: expect.fail, advise() {}, diskReads: () => blocks });
   expect([3, 1_000, 1_000].map((keys) => readAhead.pays(keys))).toEqual([false, true, false]);
@@ -161,7 +161,7 @@ test("it pays for many keys, as long as the process reads from a disk", () => {
   expect([3, 1_000, 1_000].map((keys) => readAhead.pays(keys))).toEqual([false, true, false]);
 });
 
-test("reads are cold from when a watched one goes to the disk until hardly any does", () => {
+test("reads count as cold from when a sampled one goes to the disk until hardly any does", () => {
   let blocks = 0;
   let nowMs = 0;
   const reads = new ColdReads(

@@ -8,7 +8,7 @@ import { PackedBatch, PackedBuilder, packedOf } from "./packed-batch.ts";
 
 const seed = testSeed({ fixed: 1 });
 
-test("records come out as they went in, by views and by bounds", () => {
+test("records are read back unchanged, as views and as offsets", () => {
   const prng = createPrng(seed);
   const builder = new PackedBuilder();
   for (let round = 0; round < 8; round++) {

@@ -108,7 +108,7 @@ test("memory that comes back after a scan was left reaches the thread with the n
   await next.return(undefined);
 });
 
-test("so does that of the batches which were made ahead in vain", async () => {
+test("the memory of unused prefetched batches reaches the thread with the next scan", async () => {
   const { thread, tell } = start(100);
   for (const returned of [0, 2 * SCAN_PREFETCH_BATCHES]) {
     const scan = thread.scan(1, "key", {});

@@ -12,7 +12,7 @@ const declared = {
   codec: ["zstd", "none"],
 } as const;
 
-test("settings are what their defaults are", () => {
+test("a setting has the type of its default", () => {
   const defaults = { cache: 64e6, rest: 1_500, level: 3, sync: true, mode: "wal", codec: "zstd" };
   expect(readSettings(declared, {})).toEqual(defaults);
   const given = { cache: "2GiB", rest: "5m", level: "-1", sync: "false", mode: "64MB" };
@@ -39,7 +39,7 @@ test.each([
   [{ sync: "yes" }, 'its setting "sync" is true or false, not "yes"'],
   [{ codec: "lzma" }, 'its setting "codec" is one of zstd, none, not "lzma"'],
   [{ constructor: "1" }, 'it has no setting "constructor"'],
-])("%j is refused, with those that there are", (given, message) => {
+])("%j is refused, with a list of the known settings", (given, message) => {
   const known =
     "there are, with defaults: cache=64MB, rest=1.5s, level=3, sync=true, mode=TEXT, codec=zstd";
   expect(() => readSettings(declared, given)).toThrow(`${message}; ${known}`);

@@ -62,7 +62,7 @@ describe.each(["memory", "lmdb", "leveldb", "sqlite"])("the records of %s", (eng
   });
 });
 
-test("a stream that was changed, cut or put together anew is refused", async () => {
+test("a stream that was changed, truncated or reordered is refused", async () => {
   const view = await (await filled("memory")).view();
   const bytes = await streamOf(view);
   await view.close();
@@ -77,7 +77,7 @@ test("a stream that was changed, cut or put together anew is refused", async () 
   await expect(recordsOf(bytes.subarray(firstBytes))).rejects.toMatchObject({ code: "FORMAT" });
 });
 
-test("values that shrink to nothing still let chunks leave", async () => {
+test("values that compress to almost nothing don't hold chunks back", async () => {
   let batches = 0;
   const value = Buffer.alloc(1 << 20);
   async function* scan(bucket: string) {

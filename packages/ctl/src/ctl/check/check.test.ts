@@ -25,7 +25,7 @@ test("the memory is not read by Node's common agent, which may use a proxy", asy
   expect(connecting).not.toHaveBeenCalled();
 });
 
-test("check datascale tells the memory of its pairs and takes them away again", async () => {
+test("check datascale reports the memory of its keys and deletes them again", async () => {
   const small = { pairs: 200, clients: 3, prefix: "scale/" };
   const verb = ctlVerb({
     name: "small",

@@ -22,14 +22,14 @@ test.each([
   [{ ...calm, slowest: 0.6 }, "Slowest request took too long: 0.600000s"],
   [{ ...calm, deviation: 0.2 }, "Stddev too high: 0.200000s"],
   [{ ...calm, errors: new Map([["lost", 2]]) }, "FAIL: ERROR(lost) -> 2"],
-])("one that does not fails: %o", (figures, line) => {
+])("a cluster that does not keep up fails: %o", (figures, line) => {
   const { lines, isGood } = verdict(figures, 150);
   expect(isGood).toBe(false);
   expect(lines).toContain(line);
   expect(lines.at(-1)).toBe("FAIL");
 });
 
-test("turns come at their rate, whatever the number of takers, and end", async () => {
+test("turns come at the set rate for any number of consumers, and then end", async () => {
   const clock = new SimulatedClock();
   const options = {
     clock,

@@ -164,7 +164,7 @@ test("changes wait for a destination that is away", async () => {
   expect(onWait).toHaveBeenCalledTimes(2);
 });
 
-test("the first copy waits for it, too, once a page is there", async () => {
+test("the first copy also waits for a destination that is away, once it has a page", async () => {
   const names = Array.from({ length: 1_001 }, (_, i) => `paged/${i}`);
   await Promise.all(names.map((name) => from.kv.put(name, "v")));
   const away = new ClientError("UNAVAILABLE", "connection refused", { isUnsent: true });

@@ -80,7 +80,7 @@ test("uploads count until their calls end, and connections take turns", async ()
   expect([await bulk.admitted(), await other.admitted()]).toEqual([[0, 1, 3], [0]]);
 });
 
-test("a slow connection takes only its share of the room, and a silent upload loses its place", async () => {
+test("a slow connection gets only its part of the budget, and a silent upload loses its slot", async () => {
   const { connect, clock } = await serve({ uploadsBytesMax: 8 * BYTES }, 1 / 4);
   const [slow, other] = [await connect(), await connect()];
   await slow.begin(9);
@@ -96,7 +96,7 @@ test("a slow connection takes only its share of the room, and a silent upload lo
   expect(await slow.admitted()).toEqual([0, 1, 2, 3]);
 });
 
-test("a connection that stands still soon gets more admitted, within the room", async () => {
+test("a stalled connection soon lets more uploads be admitted, within the budget", async () => {
   const { connect, clock } = await serve({ uploadsBytesMax: 8 * BYTES }, 1 / 4);
   const blocked = await connect();
   await blocked.begin(20);
@@ -106,7 +106,7 @@ test("a connection that stands still soon gets more admitted, within the room", 
   }
 });
 
-test("the line moves behind calls that last, which later stop counting", async () => {
+test("the queue moves on behind long calls, which later stop counting", async () => {
   const { connect, clock } = await serve({ uploadsBytesMax: 3 * BYTES });
   const [lasting, other] = [await connect(), await connect()];
   await lasting.begin(3);
@@ -119,7 +119,7 @@ test("the line moves behind calls that last, which later stop counting", async (
   expect(await other.admitted()).toHaveLength(23);
 });
 
-test("windows are narrow from a long line until it is empty", async () => {
+test("windows stay narrow from when the queue is long until it is empty", async () => {
   const { connect } = await serve({ uploadsBytesMax: BYTES });
   const client = await connect();
   await client.begin(1 + uploads.longQueueUploads);
@@ -141,7 +141,7 @@ test("an upload that arrives unadmitted counts, too", async () => {
   expect(await client.admitted()).toEqual([0, 2]);
 });
 
-test("a closed connection leaves its room, its head start and no timer", async () => {
+test("a closed connection frees its budget, its head start and its timers", async () => {
   const { connect, clock, harness } = await serve({ uploadsBytesMax: BYTES });
   const [holder, waiter, next] = [await connect(), await connect(), await connect()];
   await holder.begin(1);

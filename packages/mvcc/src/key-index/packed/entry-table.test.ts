@@ -23,11 +23,14 @@ test.each([2, 2 ** 31 - 9, 2 ** 52])("keeps revisions from %d on in each form", 
   expect(leases).toEqual(wanted.map((_, i) => (i % 3 === 2 ? 7n : 0n)));
 });
 
-test.each([-(2n ** 63n), 2n ** 63n - 1n])("leaves lease %d to no later key of its row", (lease) => {
-  const table = new EntryTable();
-  const handle = table.add(undefined, revisionOf(11), lease);
-  expect(table.leaseOf(handle)).toBe(lease);
-  table.free(handle);
-  expect(table.add(undefined, revisionOf(12), 0n)).toBe(handle);
-  expect(table.leaseOf(handle)).toBe(0n);
-});
+test.each([-(2n ** 63n), 2n ** 63n - 1n])(
+  "does not pass lease %d on to a later key in the same row",
+  (lease) => {
+    const table = new EntryTable();
+    const handle = table.add(undefined, revisionOf(11), lease);
+    expect(table.leaseOf(handle)).toBe(lease);
+    table.free(handle);
+    expect(table.add(undefined, revisionOf(12), 0n)).toBe(handle);
+    expect(table.leaseOf(handle)).toBe(0n);
+  },
+);

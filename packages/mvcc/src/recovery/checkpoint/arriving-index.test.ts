@@ -31,7 +31,7 @@ async function arrived(leases: readonly bigint[], { isCompacting = false } = {})
   return { disk, index };
 }
 
-test("records that came past need not be read again to open their store", async () => {
+test("a store is opened without reading again the records that were indexed as they arrived", async () => {
   const place = { fs: new MemoryFileSystem(), path: "/checkpoint-db" };
   const { disk, index } = await arrived([LEASE]);
   expect(await index.write(place), "a small store has no checkpoint").toBe(false);
@@ -47,7 +47,7 @@ test("records that came past need not be read again to open their store", async 
   await close();
 });
 
-test("nor need those of a store whose compaction is under way", async () => {
+test("arriving records need no second read even if their store was being compacted", async () => {
   const place = { fs: new MemoryFileSystem(), path: "/checkpoint-db" };
   const { disk, index } = await arrived([LEASE], { isCompacting: true });
   expect(await index.write(place, 1)).toBe(true);

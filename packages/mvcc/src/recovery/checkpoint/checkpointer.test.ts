@@ -72,7 +72,7 @@ test("a small store has none", async () => {
   expect(await fs.list("/")).toEqual([]);
 });
 
-test("a start reads what has come since", async () => {
+test("a start reads only what was written after the checkpoint", async () => {
   const disk = await withCheckpoint();
   const opened = await open(disk);
   expect(await line("kvstore restored")).toEqual({ "current-rev": 21, "checkpoint-rev": 21 });
@@ -80,7 +80,7 @@ test("a start reads what has come since", async () => {
   await opened.close();
 });
 
-test("the time in which a checkpoint waits for its file brings it no pause", async () => {
+test("the time that a checkpoint waits for its file does not lengthen its pauses", async () => {
   let nowMs = 0;
   const pausesMs: number[] = [];
   const fileOpen = fs.open.bind(fs);
@@ -160,7 +160,7 @@ test("a key stays deleted whose tombstone one compaction has kept for the next",
   await again.close();
 });
 
-test("a crash while a compaction waits for another one leaves the checkpoint of use", async () => {
+test("a crash while a compaction waits for another one leaves the checkpoint usable", async () => {
   const { store, buffered, disk } = await open(await withCheckpoint(), {});
   // A list under way keeps the first one from ending.
   store.rangeChunks(rangeOf({ key: "k", rangeEnd: "l" }), 1).next();
@@ -186,7 +186,7 @@ test("a crash while a compaction waits for another one leaves the checkpoint of 
 });
 
 test.each(["while", "after"])(
-  "a crash %s a compaction waits for a checkpoint leaves one of use for the next, too",
+  "a crash %s a compaction waits for a checkpoint leaves one that the next can use",
   async (when) => {
     const { store, buffered, disk } = await open(await withCheckpoint(), NO_TIME);
     const compact = (key: string) => {

@@ -75,7 +75,7 @@ async function withCheckpoint(options: Partial<CheckpointOptions> = APPENDS) {
   return open(first.disk, options);
 }
 
-test("a start reads no value that the delta knows of", async () => {
+test("a start reads no value that the delta covers", async () => {
   const opened = await withCheckpoint();
   for (let i = 10; i < 30; i++) opened.store.put(putOf(`k${i}`, LARGE));
   opened.store.deleteRange(deleteOf({ key: "k0" }));
@@ -121,7 +121,7 @@ test("what came before a start, or in a commit of many small records, is read ba
   await again.close();
 });
 
-test("a power loss takes nothing of an extension that has ended", async () => {
+test("a power loss takes nothing from a completed extension of the delta", async () => {
   const opened = await withCheckpoint({ sinceBytesMin: NEVER, stopSinceBytesMin: 1 });
   opened.store.put(putOf("a", "v".repeat(1_000)));
   await opened.store.beforeStop();
@@ -218,7 +218,7 @@ test("a new checkpoint takes over what was appended while it was written", async
   await opened.close();
 });
 
-test("of a frame that begins before its checkpoint only the rest counts", async () => {
+test("of a frame that begins before its checkpoint, only the later part is used", async () => {
   const opened = await withCheckpoint();
   const checkpointBytes = (await fs.readFile(INDEX)).length;
   for (const key of ["a", "b"]) opened.store.put(putOf(key, LARGE));
@@ -262,7 +262,7 @@ test("an orderly stop writes a checkpoint in place of a long delta", async () =>
   expect([hasLine("wrote a checkpoint"), await framesOfDelta()]).toEqual([true, []]);
 });
 
-test("it pauses less when it is behind", () => {
+test("the delta's writer pauses less when it is behind", () => {
   const sizes = new RecordSizes();
   const end = { position: 0, revision: 1, put: sizes.totalPut };
   const standing = {
@@ -279,7 +279,7 @@ test("it pauses less when it is behind", () => {
   expect(deltaPauseFactor(standing)).toBeLessThan(1);
 });
 
-test("small records get none, since a start reads them as quickly", async () => {
+test("small records get no delta, since a start reads them as quickly", async () => {
   const opened = await withCheckpoint({ ...APPENDS, stopSinceBytesMin: 1 });
   opened.store.put(putOf("k0", "2"));
   await opened.store.beforeStop();
@@ -287,7 +287,7 @@ test("small records get none, since a start reads them as quickly", async () => 
   expect(await framesOfDelta()).toEqual([]);
 });
 
-test("on a full disk it is given up with a line in the log, and the checkpoint stays", async () => {
+test("on a full disk the delta is given up with a log line, and the checkpoint stays", async () => {
   const opened = await withCheckpoint();
   fs.inject({ operation: "write", code: "ENOSPC", pathPart: ".index" });
   opened.store.put(putOf("a", LARGE));

@@ -19,7 +19,7 @@ test("small records make a checkpoint due by their number", () => {
   expect(isCheckpointDue(standingOf({ count: 1_100_000, bytesEach: 70 }))).toBe(true);
 });
 
-test("but not while the last checkpoint is large beside them", () => {
+test("small records make no checkpoint due while the last one is large in comparison", () => {
   const standing = standingOf({ count: 1_100_000, bytesEach: 70 });
   expect(isCheckpointDue({ ...standing, checkpointBytes: 300e6 })).toBe(false);
 });

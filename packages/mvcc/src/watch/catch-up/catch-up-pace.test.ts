@@ -27,6 +27,6 @@ test("a slow catch-up goes on in short turns, and its watchers still share reads
   expect(eventsMax).toBeLessThan(70);
 });
 
-test("it takes long turns while much is written", async () => {
+test("a catch-up takes long turns while much is written", async () => {
   expect((await catchUp({ writesPerTurn: 100 })).eventsMax).toBeGreaterThan(500);
 });

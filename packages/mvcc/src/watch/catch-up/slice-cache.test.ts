@@ -37,7 +37,7 @@ test.each([
   expect(found).toEqual(mains.slice(-kept));
 });
 
-test("reads go when the old values of their events have made them long", () => {
+test("cached reads are dropped when the previous values of their events make them large", () => {
   const cache = new SliceCache(new ManualClock());
   const store = { compactRevision: 0 };
   const slices = [1, 2, 3, 4].map((main) =>
@@ -51,13 +51,13 @@ test("reads go when the old values of their events have made them long", () => {
 
 const KEPT_BYTES_MAX = watchLimits.keptWireBytesMax + 2 * OLD_VALUE.length;
 
-test("one read keeps a bounded part of its old values", () => {
+test("one cached read keeps a bounded part of its previous values", () => {
   const revisions = [1, 2, 3].map((main) => ({ main, events: UPDATES }));
   const slice = new SliceCache(new ManualClock()).add({ from: 1, next: 4, revisions });
   expect(encodeAll(slice)).toBeLessThan(KEPT_BYTES_MAX);
 });
 
-test("so do the recent revisions, and those that go make room", () => {
+test("recent revisions keep a bounded part of their previous values, and dropped ones free it", () => {
   const log = new EventLog();
   log.keepLong();
   for (const from of [1, 4]) {

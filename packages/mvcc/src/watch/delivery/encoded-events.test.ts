@@ -26,7 +26,7 @@ beforeEach(() => {
   });
 });
 
-it("keys that will change are fetched where a watcher wants their old values", () => {
+it("keys that will change are prefetched if a watcher wants their previous values", () => {
   harness.create("k001", { prevKv: true });
   harness.create("k1", { rangeEnd: "k2", prevKv: true });
   harness.create("k2", { rangeEnd: "k3" });
@@ -38,13 +38,13 @@ it("keys that will change are fetched where a watcher wants their old values", (
   expect(harness.store.fetched).toHaveLength(1);
 });
 
-it("so many at most", () => {
+it("the number of prefetched keys is limited", () => {
   harness.create("k", ALL);
   harness.hub.readAhead([...keys, ...keys]);
   expect(fetched()).toHaveLength(watchLimits.keysAheadMax);
 });
 
-it("they are not looked at while nobody watches, or the store is in memory", () => {
+it("keys are not prefetched while nobody watches, or the store is in memory", () => {
   const iterate = vi.fn(() => keys.values());
   harness.hub.readAhead({ [Symbol.iterator]: iterate });
   harness.create("k", ALL);
@@ -53,7 +53,7 @@ it("they are not looked at while nobody watches, or the store is in memory", () 
   expect(iterate).not.toHaveBeenCalled();
 });
 
-it("those of a long revision are fetched in groups, once for all kinds of watchers", async () => {
+it("previous values of a long revision are fetched in groups, once for all kinds of watchers", async () => {
   const { NOPUT } = etcdserverpb.WatchCreateRequest_FilterType;
   harness.create("k", ALL);
   harness.create("k", { ...ALL, filters: [NOPUT] });
@@ -66,7 +66,7 @@ it("those of a long revision are fetched in groups, once for all kinds of watche
   expect(events.filter(({ prevKv }) => prevKv?.value.length === 10_000)).toHaveLength(2 * KEYS);
 });
 
-it("those of past events are fetched once, whichever response has them", async () => {
+it("previous values of past events are fetched once, whichever response has them", async () => {
   for (const key of keys) harness.store.put(key, "new");
   harness.create("k", { ...ALL, startRevision: 2 });
   expect((await harness.sent()).length).toBeGreaterThan(5);
@@ -75,7 +75,7 @@ it("those of past events are fetched once, whichever response has them", async (
   expect(unfetched).toEqual([]);
 });
 
-it("none is fetched for a watcher that wants none", async () => {
+it("no previous value is fetched for a watcher that wants none", async () => {
   harness.create("k", { rangeEnd: "l" });
   harness.store.apply(keys.map((key) => ({ type: "delete", key })));
   harness.create("k", { rangeEnd: "l", startRevision: 2 });

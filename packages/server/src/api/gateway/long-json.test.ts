@@ -41,20 +41,23 @@ test("a long response becomes JSON over many turns, from a copy", async () => {
   expect(ended).toEqual([[RANGE, Status.OK]]);
 });
 
-test.each([false, true])("reads lack room until it is done or given up (%s)", async (givesUp) => {
-  const { call, sent, response } = await held({ jsonWaitingBytesMax: 1_000 });
-  const sendBuffer = call.peer.sendBuffer!;
-  expect(sendBuffer.isShort).toBe(false);
-  call.respond(longRange());
-  expect(sendBuffer.isShort).toBe(true);
-  response.catch(() => {});
-  if (givesUp) sent.destroy();
-  await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
-  expect([sendBuffer.isShort, ended]).toEqual([
-    false,
-    [[RANGE, givesUp ? Status.CANCELLED : Status.OK]],
-  ]);
-});
+test.each([false, true])(
+  "reads get no budget until a conversion to JSON is done or given up (%s)",
+  async (givesUp) => {
+    const { call, sent, response } = await held({ jsonWaitingBytesMax: 1_000 });
+    const sendBuffer = call.peer.sendBuffer!;
+    expect(sendBuffer.isShort).toBe(false);
+    call.respond(longRange());
+    expect(sendBuffer.isShort).toBe(true);
+    response.catch(() => {});
+    if (givesUp) sent.destroy();
+    await new Promise<void>((resolve) => sendBuffer.whenFree(resolve));
+    expect([sendBuffer.isShort, ended]).toEqual([
+      false,
+      [[RANGE, givesUp ? Status.CANCELLED : Status.OK]],
+    ]);
+  },
+);
 
 const refused = { status: 500, body: expect.stringContaining("no valid") };
 

@@ -43,7 +43,7 @@ test("large bodies wait for the responses before them, and smaller ones pass", a
   expect((await Promise.all(responses)).map(({ status }) => status)).toEqual(Array(6).fill(200));
 });
 
-test("a body that is refused, or whose deadline passes in the line, keeps no room", async () => {
+test("a body that is refused, or whose deadline passes in the queue, keeps no budget", async () => {
   const kept = await serveKeeping();
   expect((await ask(PATH, bodyOf(400_000))).status).toBe(429);
   for (let round = 0; round < 2; round++) {

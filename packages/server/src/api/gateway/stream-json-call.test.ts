@@ -93,13 +93,13 @@ describe("a call of streams", () => {
     });
   });
 
-  it("ends what a client sends at a value that is none", async () => {
+  it("ends the client's input at an invalid JSON value", async () => {
     await serve({ [WATCH]: { stream: endsWithClient } });
     const response = await ask("/v3/watch", '{"create_request":{"key":5}}{}');
     expect(response).toMatchObject({ status: 200, body: "" });
   });
 
-  it("says an error behind what it said before", async () => {
+  it("sends an error after its earlier messages", async () => {
     const framed = Buffer.concat([
       Buffer.from([0, 0, 0, 0, 2, 0x10, 7]),
       Buffer.from([0, 0, 0, 0, 0]),

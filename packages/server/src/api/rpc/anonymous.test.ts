@@ -143,7 +143,7 @@ describe("a call by nobody", () => {
     });
   }
 
-  test("an observation ends without a word, as in etcd", async () => {
+  test("an observation ends without an error, as in etcd", async () => {
     const observe = calls.find(({ method }) => method.name === "Observe")!;
     expect(await openStream(observe, request(observe))).toBe("ended");
   });
@@ -160,7 +160,7 @@ describe("a call by nobody", () => {
     });
   });
 
-  test("only whether authentication is on, and a login, are for everybody", async () => {
+  test("only the auth status and a login need no user", async () => {
     const [status, login] = calls.filter(({ method }) => FOR_EVERYBODY.has(method.name));
     expect(await ask(status!)).toMatchObject({ enabled: true, authRevision: 3 });
     const session = (await ask(login!, { name: "root", password: "r" })) as { token: string };

@@ -50,7 +50,7 @@ it("shows each member by its own word, and why one does not respond", async () =
   });
 });
 
-it("shows no quota where it is off", async () => {
+it("shows no quota if it is disabled", async () => {
   const cluster = fakeCluster([
     { id: 1n, name: "a", status: { dbSizeQuota: -1 }, metrics: () => "" },
     { id: 2n, name: "b", status: {}, metrics: () => "etcd_server_quota_backend_bytes -1" },

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { RemoteApi, type RemoteApiOptions } from "./remote-api.ts";
 import { asker } from "./testing/fake-cluster.ts";
 
-it("a member that asks for a browser says so, or its certificate would name the user", async () => {
+it("a member marks a request as made for a browser, so that its certificate names no user", async () => {
   const sent: object[] = [];
   const unary = async ({ metadata }: { readonly metadata: object }) => {
     sent.push(metadata);

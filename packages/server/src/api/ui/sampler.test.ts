@@ -24,7 +24,7 @@ function workingMember() {
   return { id: 1n, name: "a", status: {}, metrics, readings: () => readings };
 }
 
-it("reads the metrics as long as somebody looks", async () => {
+it("reads the metrics as long as a console is open", async () => {
   const clock = new SimulatedClock();
   const member = workingMember();
   const sampler = new Sampler(fakeCluster([member]), clock);

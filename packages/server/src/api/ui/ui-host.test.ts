@@ -74,7 +74,7 @@ describe("questions", () => {
     expect(alarms).toEqual([{ memberId: "1", memberName: "a", alarm: "NOSPACE" }]);
   });
 
-  it("to a member go to that one, and only about its care", async () => {
+  it("to a member reach that member, and only for its maintenance calls", async () => {
     const post = (path: string) => fetch(`${url}/api/members/${path}`, { method: "POST" });
     const asked = await post("1/v3/maintenance/defragment");
     expect(await asked.text()).toBe("a /v3/maintenance/defragment");

@@ -89,7 +89,7 @@ class Model {
 
 const SEEDS = Number(process.env.KVORUM_SEEDS ?? 4_000);
 
-test("never calls one cluster two, nor two one, and finds each fork with a proposal", () => {
+test("tells clusters apart without error, and finds each fork that has a proposal", () => {
   const seen = { same: 0, other: 0, unknown: 0 };
   for (let seed = 1; seed <= SEEDS; seed++) {
     const model = new Model(seed);

@@ -35,7 +35,7 @@ test.each([
   expect(await restsOf(requestsMax)).toEqual(new Array(rests).fill(SNAPSHOT_PAUSE_MS));
 });
 
-test("under a CPU limit it rests longer for requests, but not so long that it is spooled", async () => {
+test("under a CPU limit a snapshot pauses longer for requests, but not so long that it is spooled", async () => {
   expect(await restsOf(0, 0.5)).toEqual([]);
   expect((await restsOf(100, 0.5)).at(-1)).toBeGreaterThan(3 / 0.5);
   const longestMs = Math.max(...(await restsOf(100, 0.01)));

@@ -41,7 +41,7 @@ test("with a spool and without one: the same bytes", async () => {
   expect(await tree(fs, "/snapshots")).toEqual([]);
 });
 
-test("the spool goes when the engine is closed just as it is whole", async () => {
+test("the spool is removed if the engine is closed just as it is complete", async () => {
   const { view } = await watchedView();
   const close = () => Promise.reject(new Error("the store is closed"));
   const saving = saveSnapshot({ ...view, close }, { fs, path: "/snapshots/tmp1" });

@@ -33,7 +33,7 @@ test.each([
   expect(await compare((wal) => append(wal, [own], commit))).toBe(history);
 });
 
-test("an entry that a later leader has replaced says nothing", async () => {
+test("an entry that a later leader has replaced gives no fingerprint", async () => {
   const history = await compare(async (wal) => {
     await append(wal, [entry(2, "theirs")], 0);
     await append(wal, [entry(3, "ours")], 1);
@@ -41,7 +41,7 @@ test("an entry that a later leader has replaced says nothing", async () => {
   expect(history).toBe("same");
 });
 
-test("an entry that a leader's snapshot has replaced says nothing", async () => {
+test("an entry that a leader's snapshot has replaced gives no fingerprint", async () => {
   const history = await compare(async (wal) => {
     await append(wal, [entry(2, "theirs")], 0);
     await wal.saveSnapshot({ index: 7, term: 3, confState: confStateOf([]) });

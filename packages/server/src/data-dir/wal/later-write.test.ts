@@ -128,7 +128,7 @@ describe("a power loss explains a hole", () => {
   });
 });
 
-test("a reader takes the writes of a running member for no hole", async () => {
+test("a reader does not mistake the writes of a running member for a hole", async () => {
   const fs = await newFileSystem();
   const wal = await createWal(fs);
   const file = await fs.open(PATH, "read");

@@ -34,7 +34,7 @@ test("leaves a backlog of committed entries on the disk", () => {
   expect([bytes(entries.list), entries.unloadedTo]).toEqual([[0, 0, 0, 0, 100, 100], 4]);
 });
 
-test("counts tiny entries with their objects", () => {
+test("counts tiny entries with their object overhead", () => {
   const entries = new LoadedEntries({ applied: 5, bytesMax: 500, entryOverheadBytes: 200 });
   for (const entry of makeEntries(1, 5, { bytes: 10 })) entries.add(entry);
   expect(bytes(entries.list)).toEqual([0, 0, 0, 10, 10]);

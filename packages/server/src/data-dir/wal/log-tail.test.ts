@@ -65,7 +65,7 @@ test("long writes reach the disk once, even with short ones among them", async (
   await expectWholeAfterCrash();
 });
 
-test("short writes soon find zeros, which stay about a step ahead", async () => {
+test("short writes soon land in prewritten zeros, which stay about a step ahead", async () => {
   const { seen, append, expectWholeAfterCrash } = await watchedLog();
   await append(500, 2_000);
   expect(seen.newBlockWrites).toBeLessThanOrEqual(ZEROS_AHEAD.averagedWrites);

@@ -2,7 +2,7 @@ import { MemoryFileSystem } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { secureLog } from "./secure-log.ts";
 
-test("a start on a full disk takes the room of its leftovers, and leaves none", async () => {
+test("a start on a full disk reclaims the space of its leftovers, and leaves none", async () => {
   const fs = new MemoryFileSystem();
   const segment = "0000000000000000-0000000000000000.wal";
   await fs.makeDirectory("/wal");

@@ -26,7 +26,7 @@ test("the next segment has its space on the disk", async ({ skip }) => {
   expect(await preparedBytes()).toBeGreaterThanOrEqual(segmentBytes);
 });
 
-test("a segment that gets only a part of its space gives that back", async () => {
+test("a segment that gets only a part of its space releases that part", async () => {
   const reserveHalf = async (path: string) => {
     writeFileSync(path, Buffer.alloc(segmentBytes / 2));
     return false;

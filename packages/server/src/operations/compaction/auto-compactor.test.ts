@@ -80,7 +80,7 @@ describe("periodic", () => {
     expect(lines).toContain("warn failed auto periodic compaction");
   });
 
-  test("compacted already is as good as done", async () => {
+  test("a revision that is already compacted counts as success", async () => {
     failure = apiError("compacted");
     begin({ mode: "periodic", retentionMs: HOUR_MS });
     await clock.run(100 * MINUTE_MS);

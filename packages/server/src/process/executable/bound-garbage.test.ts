@@ -28,7 +28,7 @@ const KEEP = `
   process.stdout.write(kept === undefined ? code : String(script.cachedDataRejected));
 `;
 
-test("a start in a small memory can use the code that V8 kept of the one before", () => {
+test("a start with little memory can use the code cache of the previous start", () => {
   const launcher = readFileSync(new URL("../../../bin/kvorum.js", import.meta.url), "utf8");
   const [, flags] = /^ {2}exec node \$threads (.*)"\$0"/m.exec(launcher)!;
   const run = (...kept: string[]): string => {

@@ -71,9 +71,12 @@ const AS_INIT = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
 const canBeInit = spawnSync(AS_INIT[0]!, [...AS_INIT.slice(1), "true"]).status === 0;
 if (!canBeInit) console.log("skipped: process 1 needs root and unshare");
 
-test.skipIf(!canBeInit)("so it is in process 1, which no signal can kill", async () => {
-  const lives = [IDLE_WORKER, HANGING_WORKER].map((work) => ({ work, command: AS_INIT }));
-  const [idle, hanging] = await Promise.all(lives.map(ends));
-  expect(idle).toBe(3);
-  expect(hanging).not.toBe(3);
-});
+test.skipIf(!canBeInit)(
+  "a thread that hangs is also ended in process 1, which no signal can kill",
+  async () => {
+    const lives = [IDLE_WORKER, HANGING_WORKER].map((work) => ({ work, command: AS_INIT }));
+    const [idle, hanging] = await Promise.all(lives.map(ends));
+    expect(idle).toBe(3);
+    expect(hanging).not.toBe(3);
+  },
+);

@@ -33,7 +33,7 @@ function watchedProcess() {
   };
 }
 
-test("memory is released twice after each time of work, not while that lasts", () => {
+test("memory is released twice after each busy period, and not during it", () => {
   const after = watchedProcess();
   expect(after(3, { workedMs: 5_000 })).toBe(0);
   expect(after(1)).toBe(1);
@@ -43,14 +43,14 @@ test("memory is released twice after each time of work, not while that lasts", (
   expect(after(9)).toBe(4);
 });
 
-test("a member that only keeps in touch rests, but not one that serves or sends a snapshot", () => {
+test("a member that only exchanges heartbeats is idle, but not one that serves or sends a snapshot", () => {
   const after = watchedProcess();
   expect(after(3, { workedMs: 300, requests: 1_000 })).toBe(0);
   expect(after(3, { workedMs: 5_000, requests: 0 })).toBe(0);
   expect(after(9, { workedMs: 300, requests: 2 })).toBe(2);
 });
 
-test("under a light load it is released when much has come together, once a minute at most", () => {
+test("under a light load memory is released when much has accumulated, at most once a minute", () => {
   const after = watchedProcess();
   const light = { workedMs: 800, requests: 200 };
   expect(after(9, { ...light, grownMiB: 3 })).toBe(0);
@@ -75,7 +75,7 @@ const SCRIPT = `
   console.log(JSON.stringify({ reason, freed: before - process.memoryUsage.rss(), held: buffers.length }));
 `;
 
-test("the holes between buffers go back to the system", ({ skip }) => {
+test("free memory between buffers is returned to the system", ({ skip }) => {
   skip(!hasGlibc, "only glibc has malloc_trim");
   const flags = ["--expose-gc", "--input-type=module", "--eval", SCRIPT];
   const { reason, freed } = JSON.parse(execFileSync(process.execPath, flags, { encoding: "utf8" }));

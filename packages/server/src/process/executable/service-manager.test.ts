@@ -13,7 +13,7 @@ function fakeLogger() {
   return { logger, messages: () => write.mock.calls.map(([message]) => message) };
 }
 
-test("a manager is told each state", async () => {
+test("the service manager is notified of each state", async () => {
   const path = join(directory, "notify");
   const manager = new DgramSocket();
   manager.bind(path);
@@ -27,7 +27,7 @@ test("a manager is told each state", async () => {
 });
 
 test.each([join(directory, "nobody"), "@kvorum-test/nobody"])(
-  "a manager at %s who can't be told is a line in the log",
+  "a failure to notify a service manager at %s is logged",
   async (address) => {
     const { logger, messages } = fakeLogger();
     await (await openServiceManager(address, logger))("READY=1");
@@ -35,7 +35,7 @@ test.each([join(directory, "nobody"), "@kvorum-test/nobody"])(
   },
 );
 
-test("without a manager nothing is said", async () => {
+test("without a service manager nothing is sent", async () => {
   const { logger, messages } = fakeLogger();
   await (await openServiceManager(undefined, logger))("READY=1");
   expect(messages()).toEqual([]);

@@ -39,7 +39,7 @@ test.each([
   ],
   ["member 8e9e has already been bootstrapped", /\nRun kvorumctl member remove 8e9e /],
   ["start with --backend lmdb", /--backend lmdb\nMore: /],
-])("so does the failure: %s", (reason, text) => {
+])("this failure gets its reason and a remedy: %s", (reason, text) => {
   expect(explainFailedStart(reason, configOf("--name a"))).toMatch(text);
 });
 

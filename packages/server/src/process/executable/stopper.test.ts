@@ -4,7 +4,7 @@ import { Stopper } from "./stopper.ts";
 
 afterEach(() => void vi.useRealTimers());
 
-test("a node that never stops is ended in the end", async () => {
+test("a node that hangs in its stop is eventually ended", async () => {
   vi.useFakeTimers();
   const log = vi.fn();
   const logger = { debug: log, info: log, warn: log, error: log, fatal: log, close: vi.fn() };

@@ -30,7 +30,7 @@ function turn(tookMs: number, accepts = false): void {
 
 const { slowTurnMs, newcomerMs, acceptingMs } = serverLimits;
 
-test("busy connections wait from a long turn on until the new ones are in", () => {
+test("after a long turn, busy connections wait until the new ones are accepted", () => {
   turn(slowTurnMs, true);
   expect(busy.isPaused()).toBe(true);
   for (let i = 0; i < 100; i++) turn(0.2, true);
@@ -42,7 +42,7 @@ test("busy connections wait from a long turn on until the new ones are in", () =
   expect(soon).toEqual([]);
 });
 
-test("nobody waits while turns are short, and nothing is looked at without new connections", () => {
+test("no connection waits while turns are short, and nothing is checked without new connections", () => {
   for (let i = 0; i < 100; i++) turn(slowTurnMs - 1, true);
   expect(busy.isPaused()).toBe(false);
   turn(0);

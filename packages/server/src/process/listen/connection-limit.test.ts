@@ -58,7 +58,7 @@ function visit(at: string, request = "hello"): Visit {
 }
 
 describe("the limit of connections", () => {
-  it("lets clients of all ports wait for a place, and closes those beyond", async () => {
+  it("lets clients of all ports wait for a slot, and closes those beyond", async () => {
     const limit = new ConnectionLimit(2);
     const lines: LogFields[] = [];
     const logger = recordingLogger((_, message, fields) => lines.push({ message, ...fields }));
@@ -112,7 +112,7 @@ describe("the limit of connections", () => {
     },
   );
 
-  it("keeps places for other members", async () => {
+  it("reserves slots for other members", async () => {
     const limit = new ConnectionLimit(1);
     const clients = await greeter(limit);
     const members = await greeter(limit, { caller: "member" });

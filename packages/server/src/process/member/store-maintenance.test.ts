@@ -54,7 +54,7 @@ test("a defragmentation waits for a compaction, and ends at its next step with a
   expect(maintenance.defragmentProgress).toBeUndefined();
 });
 
-test("those who ask during a defragmentation share the next, also if it fails", async () => {
+test("requests during a defragmentation share the next one, also if it fails", async () => {
   const clock = new SimulatedClock();
   const opened = await openContent(clock);
   const runs: { resolve(): void; reject(error: Error): void }[] = [];

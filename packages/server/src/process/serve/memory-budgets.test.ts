@@ -7,7 +7,7 @@ import { clientBudgetOf, memoryBudgetsOf, sharedMemoryBytes } from "./memory-bud
 
 const MIB = 1024 ** 2;
 
-test("caches and buffers take a small part of a small memory", () => {
+test("caches and buffers take a small fraction when there is little memory", () => {
   const { value_cache: valueCacheBytes, write_buffer: bufferBytes } = memoryBudgetsOf(256 * MIB);
   expect(valueCacheBytes + bufferBytes).toBeLessThan((256 * MIB) / 6);
   expect(valueCacheBytes).toBeGreaterThan(20 * MIB);

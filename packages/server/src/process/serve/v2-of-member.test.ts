@@ -45,7 +45,7 @@ async function writerWith(own: Partial<V2Access>) {
     changes.make(readKeyRequest({ method: "PUT", path }, new Form([query]), 0), client);
 }
 
-test("changes that wait are not made once their client has gone, or their time", async () => {
+test("waiting changes are dropped once their client has gone or their time is up", async () => {
   let sent = 0;
   const txn: V2Access["txn"] = async (request) => {
     sent++;

@@ -72,7 +72,7 @@ test.each([
   expect(seen).toEqual(ticks);
 });
 
-test("a follower's proposal goes on with the message that shows that it needs no snapshot", () => {
+test("a follower's held proposal is stepped after the message that shows that it needs no snapshot", () => {
   const { node, consensus } = consensusOf();
   const stepped: MessageType[] = [];
   const mayNeedSnapshot = () => stepped.length === 0;

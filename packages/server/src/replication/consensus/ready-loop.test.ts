@@ -145,7 +145,7 @@ test("while a batch is written the next one gathers, and goes in one write", asy
   ]);
 });
 
-test("of the acknowledgements of a batch the last of a row is sent, with the rest, at once", async () => {
+test("of consecutive acknowledgements in a batch only the last is sent, with the other messages", async () => {
   const sent: Message[][] = [];
   const ack = (to: bigint, index: number, reject = false) =>
     ({ type: MessageType.AppResp, to, term: 1, index, reject }) as Message;
@@ -221,7 +221,7 @@ const snapshotAt = (index: number) => ({
 const restoring = (index: number, parts: Partial<Ready> = {}): Ready =>
   readyWith({ snapshot: snapshotAt(index), mustSync: true, ...parts });
 
-test("a snapshot is noted and committed, what follows it is written, it is installed", async () => {
+test("a snapshot is recorded and committed, later entries are written, and then it is installed", async () => {
   await turn(appending(1));
   await turn(appending(2), restoring(9, { entries: [entry(10)], hardState: hardState(10) }));
   await settle(writes[0]);

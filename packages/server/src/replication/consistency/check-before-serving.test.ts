@@ -2,7 +2,7 @@ import type { Waiter } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { checkBeforeServing } from "./check-before-serving.ts";
 
-test("a signal ends both the question to a peer and the own hash", async () => {
+test("a signal ends both the request to a peer and the member's own hash", async () => {
   const stop = new AbortController();
   const hashes = { hash: 1, revision: 5, compactRevision: -1 };
   let question: AbortSignal | undefined;

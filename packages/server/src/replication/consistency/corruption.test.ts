@@ -85,7 +85,7 @@ describe("before serving", () => {
     expect(lines).toContain("warn found different hash values from remote peer");
   });
 
-  test("what can't be compared is only told", async () => {
+  test("a hash that can't be compared is only logged", async () => {
     responds(1n, { hash: 8, compactRevision: 4 });
     peers.set(2n, () => ({ kind: "future-revision" }));
     peers.set(3n, () => ({ kind: "compacted" }));
@@ -225,7 +225,7 @@ describe("compaction hashes", () => {
     );
   });
 
-  test("a member that compacted elsewhere is no party to it", async () => {
+  test("a member that compacted at another revision is left out of the comparison", async () => {
     peers.set(1n, () => ({ kind: "hash", ...hashes({ hash: 8, compactRevision: 1 }) }));
     await checker.check();
     expect(alarms).toEqual([]);

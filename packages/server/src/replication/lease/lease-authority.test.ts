@@ -61,7 +61,7 @@ test("a new leader is asked at once", async () => {
   expect(outcomes).toEqual(["responded", "responded"]);
 });
 
-test("so is, a little later, one that came back unannounced", async () => {
+test("a leader that came back unannounced is asked a little later", async () => {
   node.leader = 2n;
   await pass(1_100);
   expect(outcomes).toEqual(["responded", "responded"]);

@@ -76,7 +76,7 @@ function commit(): string[] {
   });
 }
 
-test("what remains of long leases is noted every five minutes, of short ones never", () => {
+test("the remaining TTL of long leases is checkpointed every five minutes, of short ones never", () => {
   lessor.grant(1n, 3_600);
   lessor.grant(2n, 200);
   clock.advance(INTERVAL_MS + 500);
@@ -86,7 +86,7 @@ test("what remains of long leases is noted every five minutes, of short ones nev
   expect(lessor.hasCheckpoint(1n)).toBe(true);
 });
 
-test("one proposal at a time; one that fails is no end of it", () => {
+test("one checkpoint is proposed at a time, and a failure does not stop later ones", () => {
   lessor.grant(1n, 3_600);
   clock.advance(INTERVAL_MS + 500);
   lessor.grant(2n, 3_600);
@@ -96,7 +96,7 @@ test("one proposal at a time; one that fails is no end of it", () => {
   expect(commit()).toEqual(["1: 2999", "2: 3300"]);
 });
 
-test("a stopped one, or a member that doesn't lead, notes nothing", () => {
+test("a stopped checkpointer, or a member that doesn't lead, proposes nothing", () => {
   lessor.grant(1n, 3_600);
   lessor.demote();
   clock.advance(2 * INTERVAL_MS);
@@ -107,7 +107,7 @@ test("a stopped one, or a member that doesn't lead, notes nothing", () => {
   expect(commit()).toEqual([]);
 });
 
-test("a renewal clears the note through the log first, and costs nothing without one", () => {
+test("a renewal first clears the checkpoint through the log, and proposes nothing without one", () => {
   const outcomes: unknown[] = [];
   const renew = () => leases.renew(1n, (outcome) => outcomes.push(outcome));
   lessor.grant(1n, 3_600);
@@ -122,7 +122,7 @@ test("a renewal clears the note through the log first, and costs nothing without
   expect(lessor.timeToLive(1n)?.ttlSeconds).toBe(3_600);
 });
 
-test("a renewal whose note can't be cleared has to be asked for again", () => {
+test("a renewal whose checkpoint can't be cleared must be repeated", () => {
   const outcomes: unknown[] = [];
   lessor.grant(1n, 3_600);
   clock.advance(INTERVAL_MS + 500);
@@ -133,7 +133,7 @@ test("a renewal whose note can't be cleared has to be asked for again", () => {
   expect(outcomes).toEqual(["notPrimaryLessor"]);
 });
 
-test("a broken invariant is caught by nothing that proposes for leases", () => {
+test("no code that proposes for leases catches a broken invariant", () => {
   const broken = new InvariantError("a broken core");
   proposer.propose = () => {
     throw broken;

@@ -88,7 +88,7 @@ test.each([404, 403])(
   },
 );
 
-test("a leader that responds is asked more at a time, and its successor few at first", async () => {
+test("a leader that responds gets more concurrent requests, and its successor few at first", async () => {
   const { leaseQuestionsMax: few, leaseQuestionsGrownMax: many } = serverLimits;
   const open: ((response: undefined | { kind: "not-found" }) => void)[] = [];
   let hasSpare = true;
@@ -118,7 +118,7 @@ test("a leader that responds is asked more at a time, and its successor few at f
   expect(await respondToAll({ kind: "not-found" }), "where descriptors are short").toBe(few);
 });
 
-test("nobody waits on for a silent member once another leads", async () => {
+test("requests stop waiting for a silent member once another leads", async () => {
   const silent = await startLeader(() => () => {});
   const next = await startLeader();
   const { forwarder, leader, renew } = forwarderTo(silent.url);
@@ -137,12 +137,12 @@ test("a URL that gives no response in time is left for the next", async () => {
   expect([await renew(1), await renew(2)]).toEqual([renewed(1), renewed(2)]);
 });
 
-test.each([0, 7, 16])("a response of %d bytes to one renewal is none", async (length) => {
+test.each([0, 7, 16])("a response of %d bytes to one renewal is invalid", async (length) => {
   const { url } = await startLeader(() => (_, response) => response.end(Buffer.alloc(length, 1)));
   expect(await forwarderTo(url).renew(1)).toBeUndefined();
 });
 
-test("a question whose caller has gone while it waited is not sent", async () => {
+test("a request whose caller has gone while it waited is not sent", async () => {
   const { url, seen } = await startLeader();
   const { forwarder } = forwarderTo(url);
   const caller = { cancelled: false };

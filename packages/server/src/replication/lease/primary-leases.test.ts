@@ -81,7 +81,7 @@ test("renewals that are read before the timers run find their lease, too", async
   expect(outcomes).toEqual([10]);
 });
 
-test("after a pause a quorum says whether this member leads still, once", async () => {
+test("after a pause the member confirms its leadership with a quorum, once", async () => {
   opened.lessor.grant(1n, 10);
   clock.stall(PAUSE_MS);
   await renew();
@@ -92,7 +92,7 @@ test("after a pause a quorum says whether this member leads still, once", async 
   expect(outcomes).toEqual([10, 10]);
 });
 
-test("a leader that lost its place during a pause renews nothing", async () => {
+test("a leader that was deposed during a pause renews nothing", async () => {
   opened.lessor.grant(1n, 10);
   clock.stall(PAUSE_MS);
   await renew();
@@ -112,7 +112,7 @@ test("a lease whose grant is committed, and not applied here yet, is waited for"
   expect(await left).toMatchObject({ kind: "found", grantedTtlSeconds: 10 });
 });
 
-test("a leader that was deposed unawares calls no lease unknown", async () => {
+test("a leader that was deposed without knowing it reports no lease as unknown", async () => {
   await renew();
   const left = leases.timeToLive(1n, false);
   node.isLeader = false;
@@ -153,7 +153,7 @@ test.each(["has paused", "is new"])(
   },
 );
 
-test("a batch is not renewed by a leader that lost its place during a pause", async () => {
+test("a batch is not renewed by a leader that was deposed during a pause", async () => {
   opened.lessor.grant(1n, 10);
   clock.stall(PAUSE_MS);
   const ttls = leases.renewBatch([1n]);

@@ -41,7 +41,7 @@ test("a request that hangs is sent once more, and the first response counts", as
   expect(await renewed).toBe(1);
 });
 
-test("no more requests are under way than their bound", async () => {
+test("the number of requests in flight is bounded", async () => {
   const { clock, sent, batches } = batching();
   const { leaseBatchesMax } = serverLimits;
   for (let id = 0; id < leaseBatchesMax + 3; id++) {

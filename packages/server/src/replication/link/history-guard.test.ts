@@ -95,7 +95,7 @@ test("a member ends only once a quorum that agrees contradicts it", () => {
   ]);
 });
 
-test("strangers that have come one after the other are no quorum", () => {
+test("members of other histories that come one after the other form no quorum", () => {
   const member = memberOf(1n, OURS);
   for (const id of [2n, 2n, 3n, 3n]) probe(member, memberOf(id, OTHER));
   expect(member.faults).toEqual([]);
@@ -112,7 +112,7 @@ test("a member that has gone silent no longer counts, and stays refused", () => 
   expect(member.guard.refuses(2n)).toBe(false);
 });
 
-test("a request of a stranger says nothing against the member whose id it has", () => {
+test("a request from another history does not count against the member whose id it has", () => {
   const member = memberOf(1n, OURS);
   for (const id of [2n, 3n]) expect(probe(memberOf(id, OTHER), member)).toBe(false);
   expect([member.guard.refuses(2n), member.faults]).toEqual([false, []]);

@@ -58,6 +58,6 @@ test.each([
   ["has only begun", 400, 0, 20 * GB],
   ["may be in time", 1_000, 0.5 * GB, 5 * GB],
   ["is of a small store, however slow", 3_000, 0, GB],
-])("one that %s goes on", (_name, tookMs, readBytes, totalBytes) => {
+])("a hash that %s goes on", (_name, tookMs, readBytes, totalBytes) => {
   expect(progressAfter(tookMs, readBytes, totalBytes)).not.toThrow();
 });

@@ -104,7 +104,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
 
 const snapshotTo = (to: bigint) => messageOf({ type: MessageType.Snap, to, from: 1n, term: 3 });
 
-test("a store is sent as records to who takes them, and else as a db file", async () => {
+test("a store is sent as records to a member that accepts them, and otherwise as a db file", async () => {
   const { exchange, sent } = await leader();
   exchange.send(snapshotTo(2n));
   await expect.poll(() => sent.length).toBe(1);
@@ -243,34 +243,37 @@ test.each([
   ["records", 2n, "key"],
   ["a db file", 3n, "key"],
   ["the members", 2n, "members"],
-] as const)("damage that is met in %s is told, and no other error", async (_, to, bucket) => {
-  for (const [code, text, isTold] of [
-    ["CORRUPT", "wrong checksum", true],
-    ["IO", "EIO: i/o error, read", true],
-    ["IO", "IO error: 5.ldb: I/O error", true],
-    ["IO", "disk I/O error", false],
-    ["IO", "EMFILE: too many open files", false],
-  ] as const) {
-    const { exchange, sent, backend, damages } = await leader();
-    const error = new BackendError(code, text);
-    const takeView = backend.view.bind(backend);
-    let isMet = false;
-    backend.view = async () => {
-      const view = await takeView();
-      async function* scan(...asked: Parameters<typeof view.scan>) {
-        if (asked[0] !== bucket) return yield* view.scan(...asked);
-        isMet = true;
-        throw error;
-      }
-      return { scan, close: () => view.close() };
-    };
-    exchange.send(snapshotTo(to));
-    await expect.poll(() => isMet).toBe(true);
-    await expect.poll(() => sent.length === 1 || !exchange.needsLog).toBe(true);
-    for (const { content } of sent) await expect(buffer(content.chunks)).rejects.toBe(error);
-    expect(damages).toEqual(isTold ? [error] : []);
-  }
-});
+] as const)(
+  "corruption that is met in %s is reported, and no other error",
+  async (_, to, bucket) => {
+    for (const [code, text, isTold] of [
+      ["CORRUPT", "wrong checksum", true],
+      ["IO", "EIO: i/o error, read", true],
+      ["IO", "IO error: 5.ldb: I/O error", true],
+      ["IO", "disk I/O error", false],
+      ["IO", "EMFILE: too many open files", false],
+    ] as const) {
+      const { exchange, sent, backend, damages } = await leader();
+      const error = new BackendError(code, text);
+      const takeView = backend.view.bind(backend);
+      let isMet = false;
+      backend.view = async () => {
+        const view = await takeView();
+        async function* scan(...asked: Parameters<typeof view.scan>) {
+          if (asked[0] !== bucket) return yield* view.scan(...asked);
+          isMet = true;
+          throw error;
+        }
+        return { scan, close: () => view.close() };
+      };
+      exchange.send(snapshotTo(to));
+      await expect.poll(() => isMet).toBe(true);
+      await expect.poll(() => sent.length === 1 || !exchange.needsLog).toBe(true);
+      for (const { content } of sent) await expect(buffer(content.chunks)).rejects.toBe(error);
+      expect(damages).toEqual(isTold ? [error] : []);
+    }
+  },
+);
 
 test("raft hears of a second failure after a pause, in which the log is not held", async () => {
   const { exchange, sent, clock, reports } = await leader();
@@ -327,15 +330,18 @@ test("a new term cuts a snapshot off, which counts for nothing against the next"
   expect([reports, exchange.needsLog]).toEqual([[], false]);
 });
 
-test.each([true, false])("a late report of an earlier term (%s) is not raft's", async (arrived) => {
-  const { node, exchange, sent, reports } = await leader();
-  exchange.send(snapshotTo(2n));
-  await expect.poll(() => sent.length).toBe(1);
-  node.term = 5;
-  sent[0]!.content.close();
-  exchange.report(sent[0]!.message, arrived);
-  expect(reports).toEqual([]);
-});
+test.each([true, false])(
+  "a late report of an earlier term (%s) is not passed to raft",
+  async (arrived) => {
+    const { node, exchange, sent, reports } = await leader();
+    exchange.send(snapshotTo(2n));
+    await expect.poll(() => sent.length).toBe(1);
+    node.term = 5;
+    sent[0]!.content.close();
+    exchange.report(sent[0]!.message, arrived);
+    expect(reports).toEqual([]);
+  },
+);
 
 test("a follower stops storing a snapshot of an earlier term", async () => {
   const { node, exchange, fs } = await leader();

@@ -59,7 +59,7 @@ test.each([
   expect(state.due).toBe(2);
 });
 
-test("one that is in touch all along waits, as when the leader failed before it sent anything", () => {
+test("a member that stayed connected waits, as when the leader failed before it sent anything", () => {
   const { state, pauseAfter } = sender();
   state.respondingSinceMs = 0;
   expect([5, 5].map(pauseAfter)).toEqual([0, 5]);

@@ -180,7 +180,7 @@ test("an update that is silent is not proposed again, since both would be applie
   expect(await outcome).toMatch("request timed out");
 });
 
-test("what may stand in a snapshot is neither proposed again nor called refused", async () => {
+test("a change that a snapshot may contain is neither proposed again nor reported as refused", async () => {
   const [first, second] = [remove(5n), remove(6n)];
   changes.snapshotCame();
   await clock.run(TIMEOUT_MS / 2);

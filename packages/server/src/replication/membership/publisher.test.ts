@@ -48,7 +48,7 @@ test("the attributes are proposed under an id of this member, until they are app
   expect(attempts.length).toBe(2);
 });
 
-test("what a snapshot may have taken the place of is proposed again at once", async () => {
+test("a proposal that a snapshot may have replaced is repeated at once", async () => {
   const published = publisher.publishAttributes(MEMBER);
   publisher.repeat();
   expect(attempts.length).toBe(2);
@@ -60,7 +60,7 @@ test("what a snapshot may have taken the place of is proposed again at once", as
   expect(attempts.length).toBe(2);
 });
 
-test("a refusal on the spot is tried again too", async () => {
+test("an immediate refusal is retried too", async () => {
   refusal = apiError("tooManyRequests");
   const published = publisher.setClusterVersion("3.7.0", () => true);
   refusal = undefined;

@@ -11,7 +11,7 @@ function memoryOf(bytesMax: number) {
   return { memory: new ClientMemory(bytesMax, { clock, logger }), clock, refused };
 }
 
-test("one kind may use what the others leave, and can't shut them out", () => {
+test("one kind of memory may use what the others leave, and can't shut them out", () => {
   const { memory } = memoryOf(1_600);
   memory.track("leases", () => 600);
   expect([1_000, 1_001].map((bytes) => memory.admits("watchers", bytes))).toEqual([true, false]);

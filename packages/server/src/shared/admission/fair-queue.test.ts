@@ -15,7 +15,7 @@ test("clients take turns, each with its oldest first", () => {
   expect([queue.take(), queue.size, queue.has(busy)]).toEqual([undefined, 0, false]);
 });
 
-test("what is stale goes from the head of each line", () => {
+test("stale items are dropped from the head of each queue", () => {
   const queue = new FairQueue<number>();
   for (const item of [1, 2, 9, 3]) queue.add(busy, item);
   queue.add(calm, 4);
@@ -28,7 +28,7 @@ test("what is stale goes from the head of each line", () => {
   expect([queue.size, queue.has(calm), queue.take(), queue.take()]).toEqual([2, false, 9, 3]);
 });
 
-test("a client that sits out does not pile up what it has given up", () => {
+test("a client that is skipped does not accumulate the items that it has given up", () => {
   const queue = new FairQueue<number>((item) => item > 0);
   queue.add(busy, 0);
   expect([queue.take(() => true), queue.size]).toEqual([undefined, 0]);

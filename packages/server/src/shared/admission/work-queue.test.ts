@@ -25,7 +25,7 @@ function serve(ms: number) {
   return { clock, reads, begun, ask };
 }
 
-test("a turn of the event loop begins its share; those who gave up go without work", () => {
+test("a turn of the event loop starts work for one time slice, and drops abandoned work", () => {
   const { clock, begun, ask } = serve(4);
   const busy = {};
   const asked = Array.from({ length: 12 }, (_, i) => ask(`busy ${i}`, caller(busy)));
@@ -36,7 +36,7 @@ test("a turn of the event loop begins its share; those who gave up go without wo
   expect(begun.slice(3)).toEqual(["calm", "busy 10", "busy 11"]);
 });
 
-test("with many under way the next one begins when one of them ends", async () => {
+test("with many jobs in flight, the next one begins when one of them ends", async () => {
   const { clock, reads, begun, ask } = serve(0);
   const ends: (() => void)[] = [];
   const long = () => new Promise<void>((resolve) => ends.push(resolve));
@@ -49,7 +49,7 @@ test("with many under way the next one begins when one of them ends", async () =
   expect(await found).toBe("next");
 });
 
-test("what a read throws reaches who waits for it", async () => {
+test("the error of a read reaches its caller", async () => {
   const { clock, reads, ask } = serve(20);
   ask("long");
   const failing = reads.run(caller(), () => {
@@ -59,7 +59,7 @@ test("what a read throws reaches who waits for it", async () => {
   await expect(failing).rejects.toThrow("compacted");
 });
 
-test("a client without room for responses sits out, and then goes on in its order", () => {
+test("a client without budget for responses is skipped, and then goes on in order", () => {
   const { clock, begun, ask } = serve(0);
   const frees: (() => void)[] = [];
   const sendBuffer = { isShort: true, whenFree: (free: () => void) => void frees.push(free) };
@@ -75,7 +75,7 @@ test("a client without room for responses sits out, and then goes on in its orde
   expect(begun).toEqual(["other", "first", "second"]);
 });
 
-test("short work passes the long work that waits for a place", async () => {
+test("short work passes the long work that waits for a slot", async () => {
   const { clock, reads } = serve(0);
   const ends: (() => void)[] = [];
   const calls: string[] = [];
@@ -97,7 +97,7 @@ test("short work passes the long work that waits for a place", async () => {
   await long;
 });
 
-test("nothing is tried while there are places, even if a turn's time is spent", async () => {
+test("no work gets a trial slice while slots are free, even if a turn's time is spent", async () => {
   const { clock, reads } = serve(0);
   const trials: boolean[] = [];
   const work = async (isTrial: boolean) => {
@@ -109,7 +109,7 @@ test("nothing is tried while there are places, even if a turn's time is spent", 
   expect(trials).toEqual(Array(12).fill(false));
 });
 
-test("a client's short work does not take turns with longer work piece by piece", async () => {
+test("a client's short work is not interleaved with longer work slice by slice", async () => {
   const { clock, reads } = serve(0);
   const order: string[] = [];
   const add = (call: ReturnType<typeof caller>, name: string, ms: number) =>
@@ -125,7 +125,7 @@ test("a client's short work does not take turns with longer work piece by piece"
   expect(order.lastIndexOf("quick")).toBeLessThan(30);
 });
 
-test("among clients with short work a newcomer waits for about one piece of each", async () => {
+test("among clients with short work a newcomer waits for about one slice of each", async () => {
   const { clock, reads } = serve(0);
   const order: string[] = [];
   const add = (call: ReturnType<typeof caller>, name: string) =>

@@ -118,7 +118,7 @@ describe("texts that were changed on their way", () => {
     expect(verifyErrorOf(result)).toBe("argument 1 is not UTF-8: write it in UTF-8");
   });
 
-  it("variables whose names mean nothing are told, as far as a flag is near", () => {
+  it("unknown variables are reported if their name is close to a flag's", () => {
     const env = { etcd_name: "a", KVORUM_WAL_DIR: "b", Kvorum_Backend: "c", KVORUM_SEED: "1" };
     const result = parse(["--pre-vote"], { env });
     const notices = result.kind === "run" ? result.notices : [];

@@ -60,7 +60,7 @@ function optionsOf(
   };
 }
 
-it("takes a broken invariant for no state of health", async () => {
+it("does not report a broken invariant as a state of health", async () => {
   const broken = new InvariantError("a broken store");
   const fail = () => Promise.reject(broken);
   const options = optionsOf({ serializableRead: fail, linearizableRead: fail });
@@ -262,13 +262,16 @@ describe("endpoints of a node in trouble", () => {
     ["deflate, gzip;q=0.5", "gzip"],
     ["gzip;q=0", undefined],
     ["identity", undefined],
-  ])("sends the metrics to who accepts %s with the coding %s", async (accepted, coding) => {
-    const options = optionsOf({ metricsText: async () => "a 1\n".repeat(1_000) });
-    const headers = { "accept-encoding": accepted };
-    const response = await ask(options, "/metrics", { headers });
-    expect(response.headers["content-encoding"]).toBe(coding);
-    expect(Number(response.headers["content-length"]) < 100).toBe(coding === "gzip");
-  });
+  ])(
+    "sends the metrics to a client that accepts %s with the coding %s",
+    async (accepted, coding) => {
+      const options = optionsOf({ metricsText: async () => "a 1\n".repeat(1_000) });
+      const headers = { "accept-encoding": accepted };
+      const response = await ask(options, "/metrics", { headers });
+      expect(response.headers["content-encoding"]).toBe(coding);
+      expect(Number(response.headers["content-length"]) < 100).toBe(coding === "gzip");
+    },
+  );
 
   it("shows its own faults as 500", async () => {
     const response = await ask(optionsOf({ metricsText: fails("bug") }), "/metrics");

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { createLabelledFamilies, PeerHistograms } from "./labelled-families.ts";
 import { observeLimits } from "./limits.ts";
 
-test("labels beyond the bound share one line, whoever makes them up", () => {
+test("labels beyond the limit share one series, whoever supplies them", () => {
   const { peerReceiveFailures } = createLabelledFamilies();
   const { labelsPerFamilyMax } = observeLimits;
   for (let i = 0; i < labelsPerFamilyMax + 50; i++)
@@ -14,7 +14,7 @@ test("labels beyond the bound share one line, whoever makes them up", () => {
   expect(samples.at(-1)).toEqual({ labels: { From: "other" }, value: 50 });
 });
 
-test("so it is with the times of peers", () => {
+test("the histograms of peers beyond the limit share one series", () => {
   const peers = new PeerHistograms();
   const { labelsPerFamilyMax } = observeLimits;
   for (let i = 0; i < labelsPerFamilyMax + 50; i++)

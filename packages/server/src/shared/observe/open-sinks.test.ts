@@ -8,7 +8,7 @@ import { defaultLogging } from "../config/log-config.ts";
 import { observeLimits } from "./limits.ts";
 import { descriptorSink, openSinks } from "./open-sinks.ts";
 
-test("a reader that stands still is waited for once, and then gets whole lines again", () => {
+test("a stalled reader is waited for once, and then gets whole lines again", () => {
   const directory = scratchDirectory("sink");
   execFileSync("mkfifo", [join(directory, "pipe")]);
   const pipe = openSync(join(directory, "pipe"), constants.O_RDWR | constants.O_NONBLOCK);

@@ -27,7 +27,7 @@ function refusalOf(certificates: string[], lists: string[]): string | undefined 
   return new ClientIdentityCheck({ ...MUTUAL_TLS, crlFile, trustedCaFile }).refusalOf(chain[0]!);
 }
 
-test("a revocation is of one certificate, not of others of the chain with its number", () => {
+test("a revocation applies to one certificate, not to others in the chain with its serial number", () => {
   expect(refusalOf([FIRST, MIDDLE, ROOT], [FIRST_REVOKED])).toMatch("1000 revoked");
   expect(refusalOf([SECOND, MIDDLE, ROOT], [FIRST_REVOKED])).toBeUndefined();
   expect(refusalOf([SECOND, MIDDLE, ROOT], [ANOTHER_OF_ROOT])).toBeUndefined();
@@ -35,7 +35,7 @@ test("a revocation is of one certificate, not of others of the chain with its nu
   expect(refusalOf([SECOND, MIDDLE, ROOT], [MIDDLE_REVOKED])).toMatch("1000 revoked");
 });
 
-test("the list of an authority that is not in the chain is taken by its numbers", () => {
+test("the list of an authority that is not in the chain is matched by serial numbers", () => {
   expect(refusalOf([SECOND], [ANOTHER_OF_ROOT])).toMatch("1001 revoked");
   expect(refusalOf([SECOND, MIDDLE, ROOT], [ANOTHER_OF_ROOT, OF_SIBLING])).toMatch("1001 revoked");
 });

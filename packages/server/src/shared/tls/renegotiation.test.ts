@@ -6,7 +6,7 @@ import { recordingLogger } from "../observe/testing/recording-logger.ts";
 import { createServerTls } from "./server-tls.ts";
 import { SERVER_TLS, testAuthority } from "./testing/test-tls.ts";
 
-test("a client can't shake hands a second time, with a certificate that nobody checks", async () => {
+test("a client can't renegotiate with a certificate that nobody checks", async () => {
   const logger = recordingLogger(() => {});
   const tls = createServerTls({ config: SERVER_TLS, logger, endpoint: "client" });
   const server = tls.createServer((socket) => socket.on("error", () => {}).resume());

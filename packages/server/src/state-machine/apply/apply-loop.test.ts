@@ -85,7 +85,7 @@ test("entries that take long leave the event loop a turn between them", () => {
   expect(events).toEqual(["applied 2", "applied 4", "applied 5"]);
 });
 
-test("who decides on a pause is told the bytes that wait", () => {
+test("the code that decides on a pause gets the number of waiting bytes", () => {
   const told: number[] = [];
   const loop = open(0, { ...quiet, underPressure: (bytes) => told.push(bytes) === 1 });
   const { length } = entry(1).data;

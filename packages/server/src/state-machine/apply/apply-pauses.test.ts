@@ -50,7 +50,7 @@ test("a backlog of large entries reaches the engine in commits of the usual size
   expect(commits.reduce((sum, ops) => sum + ops)).toBe(18);
 });
 
-test("entries wait for moments long before the write buffer is full", async () => {
+test("entries pause briefly long before the write buffer is full", async () => {
   const backend = await (await loadEngine("memory")).open({ directory: "" });
   backend.commit = () => new Promise(() => {});
   const clock = new SimulatedClock();

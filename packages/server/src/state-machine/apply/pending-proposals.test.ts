@@ -22,7 +22,7 @@ test("a proposal is taken once, by its id", () => {
   expect(pending.size).toBe(0);
 });
 
-test("only those that began before the time expire, oldest first, told whether accepted", () => {
+test("only proposals that began before the cutoff expire, oldest first, with whether they were accepted", () => {
   const pending = new PendingProposals();
   const owners = [recordingOwner(), recordingOwner(), recordingOwner()];
   owners.forEach((owner, i) => void pending.add(i, owner, i * 10));
@@ -36,7 +36,7 @@ test("only those that began before the time expire, oldest first, told whether a
   expect(pending.take(2)).toBe(owners[2]);
 });
 
-test("all fail together, also those that are added meanwhile stay", () => {
+test("all pending proposals fail together, and those that are added meanwhile stay", () => {
   const pending = new PendingProposals();
   const late = recordingOwner();
   const owner = recordingOwner();

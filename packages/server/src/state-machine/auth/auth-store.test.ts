@@ -143,7 +143,7 @@ test("another store takes the place of the present one at once", async () => {
 describe("with authentication on", () => {
   beforeEach(enable);
 
-  test("who says nothing, or something old, or is unknown is refused", () => {
+  test("a caller without a user, with an old auth revision or with an unknown user is refused", () => {
     expect(auth.accessRefusal(NOBODY, "read", range("a"))).toBe("userEmpty");
     const old = { username: "root", revision: auth.revision - 1 };
     expect(auth.accessRefusal(old, "read", range("a"))).toBe("authOldRevision");

@@ -59,7 +59,7 @@ test("what is under way or waits when it is closed fails, and so does what comes
   }
 });
 
-test("they don't wait for Node's thread pool, nor does the pool for them", async () => {
+test("password checks don't wait for Node's thread pool, nor does the pool for them", async () => {
   const hash = bytes(await passwords.hash("p"));
   let ended = 0;
   // Twice as many as it has threads: what is asked of it now begins when half of them have ended.

@@ -310,7 +310,7 @@ test.each([OLD_INDEX, NEW_INDEX])(
   },
 );
 
-test("an engine that forgets keeps the one database that it is built from", async () => {
+test("an engine without persistence keeps the one database that it is built from", async () => {
   const world = new World(createPrng(seed));
   const { dataDir } = await oldMember(world);
   const context = { ...installContext(world.options(), dataDir), engine: createMemoryEngine() };

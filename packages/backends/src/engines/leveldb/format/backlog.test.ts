@@ -69,7 +69,7 @@ test.each([
   expect(pauseAfter(4 * MIB, files)).toBe(0);
 });
 
-test("a level stays short of the stop while all under it is written anew", () => {
+test("a level stays below LevelDB's write stop while all levels under it are rewritten", () => {
   let newMiB = 150;
   for (let ms = 0, deletions = 25; deletions > 2; deletions = 25 - Math.floor(ms / 1_400)) {
     ms += Math.max(50, pauseAfter(4 * MIB, store({ deletions, newMiB })));

@@ -57,7 +57,7 @@ test("a last commit of which any pages are lost is dropped as a whole", async ()
 });
 
 test.each([0, 1, 6, 7])(
-  "so is one that is cut short behind %i last bytes of a block",
+  "a last commit that is cut short after the %i last bytes of a block is dropped as a whole",
   async (gap) => {
     const directory = join(parent, `gap-${gap}`);
     const store = await engine.open({ directory });
@@ -92,7 +92,7 @@ test("a lost page in a commit before the last one is damage", async () => {
   expect(await recordsOf(torn.subarray(0, ends[1]))).toEqual([1, 0, 0, 0]);
 });
 
-test("a commit that came in part, in a log that another one follows, is damage", async () => {
+test("a partial commit in a log that is not the last one is corruption", async () => {
   const directory = copyOf(killed);
   const path = logIn(directory);
   truncateSync(path, log.length - 100);
@@ -103,7 +103,7 @@ test("a commit that came in part, in a log that another one follows, is damage",
   await expect(engine.open({ directory })).rejects.toThrow(path);
 });
 
-test("a change of the files that came in part is cut off the manifest", async () => {
+test("a partly written version edit is cut off the manifest", async () => {
   const live = join(parent, "manifest");
   const store = await openStore(live);
   const keys = [1, 2].map((byte) => Buffer.alloc(20_000, byte));

@@ -3,17 +3,17 @@ import { type RecordCursor, RecordMerge } from "./record-cursor.ts";
 
 const RANGE = { gte: Buffer.from("a"), lt: Buffer.from("z") };
 
-test("runs come together in the order of their keys, each with its newest version", () => {
+test("runs are merged in key order, with the newest version of each key", () => {
   const { merge } = mergeOf("b9 b2 d4", "b1 c5", "a3 d7 e8");
   expect(readAll(merge)).toEqual(["a3", "b9", "c5", "d4", "e8"]);
 });
 
-test("a deletion takes older versions away", () => {
+test("a deletion hides older versions", () => {
   const { merge } = mergeOf("b- d4 e-", "b1 c5", "a3 d- e8");
   expect(readAll(merge)).toEqual(["a3", "c5", "d4"]);
 });
 
-test("what is handed out is left to its own checksum, what a key decides is checked", () => {
+test("the merge checks the records whose keys decide its result, and leaves the rest to their checksums", () => {
   const one = mergeOf("a1 b2 c- d4 d3 e5");
   expect(readAll(one.merge)).toEqual(["a1", "b2", "d4", "e5"]);
   expect(one.checked).toEqual(["a1", "c-", "d3"]);

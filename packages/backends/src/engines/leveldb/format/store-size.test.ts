@@ -4,7 +4,7 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { engine } from "../engine.ts";
 
-test("LevelDB's notes of a long life don't count for the quota", async () => {
+test("LevelDB's info logs don't count toward the quota", async () => {
   const directory = scratchDirectory("leveldb");
   await (await engine.open({ directory })).close();
   writeFileSync(join(directory, "LOG"), Buffer.alloc(1 << 20));

@@ -49,7 +49,7 @@ test("whole files pass", async () => {
   await verifyLogs(killed, live);
 });
 
-test("what isn't live may be damaged: the rest of a compaction that was cut short", async () => {
+test("corruption is ignored in files that an interrupted compaction has left", async () => {
   expect(live.tables.size).toBe(filesEnding(".ldb").length);
   const unfinished = join(killed, "999999.ldb");
   writeFileSync(unfinished, noise(5_000, 1));

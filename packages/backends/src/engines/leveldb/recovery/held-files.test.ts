@@ -96,7 +96,7 @@ test("what only a view still holds is no part of the store's size", async () => 
   await store.close();
 });
 
-test("much space of tables that were replaced is given back when they are let go", async () => {
+test("the space of replaced tables is reclaimed when they are released", async () => {
   const directory = join(parent, "replaced");
   const store = await openStore(directory);
   const manifest = Manifest.open(directory)!;

@@ -40,7 +40,7 @@ beforeAll(async () => {
   await store.close();
 });
 
-test("versions that are parted over tables are found and joined when a store is opened", async () => {
+test("versions of a key that are split over tables are joined when a store is opened", async () => {
   const directory = copyOf(parted, "latent");
   expect(partedKeys((await readLiveFiles(directory))!)).toEqual([STORED_KEY]);
   await expectNewest(directory);

@@ -70,7 +70,7 @@ test("a table that LevelDB has replaced is checked, and then its space comes bac
   expect(linksLeft()).toEqual([]);
 });
 
-test("a store finds its damage in the background and ends with it", async () => {
+test("a store finds its corruption in the background and fails with it", async () => {
   await damaged(async (path) => {
     const store = await engine.open({ directory });
     await expect.poll(() => store.commit([]).then(() => undefined, String)).toContain(path);
@@ -79,7 +79,7 @@ test("a store finds its damage in the background and ends with it", async () => 
   });
 });
 
-test("damage in a table that LevelDB replaced before the check outlasts the run", async () => {
+test("corruption in a table that LevelDB replaced before the check is still reported after a restart", async () => {
   const copy = join(parent, "replaced");
   cpSync(directory, copy, { recursive: true });
   const { links } = (await linkTables(copy, tables))!;
@@ -142,7 +142,7 @@ test.each(["EPERM", "EXDEV"])("without hard links (%s) a store is checked first"
   expect(linksLeft()).toEqual([]);
 });
 
-test("what a process has left that was killed does no harm", async () => {
+test("files that a killed process has left do no harm", async () => {
   await linkTables(directory, tables);
   const store = await engine.open({ directory });
   expect((await collectNow(store, "key")).length).toBe(COMMITS * 20);

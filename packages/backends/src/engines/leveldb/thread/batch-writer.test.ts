@@ -6,7 +6,7 @@ import { LEVELDB_HUGE_BATCH_BYTES, LEVELDB_HUGE_BATCH_COMMITS } from "../limits.
 import { openStore } from "../open-store.ts";
 import { BatchWriter } from "./batch-writer.ts";
 
-test("commits share one batch, which forgets each of them and is given up once huge ones have ended", async () => {
+test("commits reuse one batch, which is cleared after each and dropped after huge ones", async () => {
   const directory = scratchDirectory("batch");
   const store = await openStore(directory);
   onTestFinished(async () => {

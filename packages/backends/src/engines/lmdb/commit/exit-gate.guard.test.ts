@@ -26,7 +26,7 @@ test.each([
   expect([child.status, child.signal]).toEqual([status, null]);
 });
 
-test("stores share one listener for that, which goes with the last", async () => {
+test("stores share one exit listener, which is removed with the last store", async () => {
   const before = process.listenerCount("exit");
   const stores = await Promise.all(
     [1, 2].map(() => engine.open({ directory: scratchDirectory("store") })),

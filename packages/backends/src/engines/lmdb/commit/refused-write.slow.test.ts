@@ -15,7 +15,7 @@ for (let i = 0; i < 3; i++) {
 }`;
 
 // Before 3.5.9 the library wrote the text of this error beyond its memory, once the numbers in it were long.
-test("a long write that the system refuses outright leaves the process whole", async () => {
+test("a long write that the system refuses outright does not crash the process", async () => {
   const directory = scratchDirectory("refused");
   const store = await engine.open({ directory });
   await store.commit([{ bucket: "key", key: revisionKey(1, 0), value: noise(12_000_000, 1) }]);

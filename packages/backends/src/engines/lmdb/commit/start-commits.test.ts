@@ -44,12 +44,15 @@ test.each([
 test.each([
   ["address already in use", 1],
   ["Cannot find native binding", 3],
-])("a thread that keeps dying of '%s' is no shortage", async (lateError, starts) => {
-  const store = await openStore(() => {});
-  Object.assign(refusals, { lateLeft: 5, lateError });
-  await expect(store.commit(ops)).rejects.toThrow(lateError);
-  expect(5 - refusals.lateLeft).toBe(starts);
-});
+])(
+  "a thread that keeps dying of '%s' is not taken for a shortage of threads",
+  async (lateError, starts) => {
+    const store = await openStore(() => {});
+    Object.assign(refusals, { lateLeft: 5, lateError });
+    await expect(store.commit(ops)).rejects.toThrow(lateError);
+    expect(5 - refusals.lateLeft).toBe(starts);
+  },
+);
 
 test("a scan names the limit of processes", async () => {
   const store = await openStore(() => {});

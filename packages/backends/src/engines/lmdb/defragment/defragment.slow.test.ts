@@ -38,15 +38,18 @@ async function filled(directory: string): Promise<Backend> {
   return store;
 }
 
-test.each([true, false])("it rests unless it may hurry: %s", async (skipsPauses) => {
-  const store = await filled(join(parent, `hurried-${skipsPauses}`));
-  const timers = vi.spyOn(nodeClock, "after");
-  onTestFinished(() => timers.mockRestore());
-  const onStep = vi.fn();
-  await store.defragment(onStep, () => skipsPauses);
-  expect(timers.mock.calls.length < onStep.mock.calls.length / 2).toBe(skipsPauses);
-  await store.close();
-});
+test.each([true, false])(
+  "a defragmentation pauses unless it may hurry: %s",
+  async (skipsPauses) => {
+    const store = await filled(join(parent, `hurried-${skipsPauses}`));
+    const timers = vi.spyOn(nodeClock, "after");
+    onTestFinished(() => timers.mockRestore());
+    const onStep = vi.fn();
+    await store.defragment(onStep, () => skipsPauses);
+    expect(timers.mock.calls.length < onStep.mock.calls.length / 2).toBe(skipsPauses);
+    await store.close();
+  },
+);
 
 test("a store in use gives space back, and the old file goes", async () => {
   const directory = join(parent, "live");

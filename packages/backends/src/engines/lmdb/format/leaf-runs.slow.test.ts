@@ -74,7 +74,7 @@ test.each([small, large])("a scan asks for leaves and values before it reads the
   expect(unasked).toBeLessThan(branchPages + 32);
 });
 
-test("the next values are on their way while the caller works on some", () => {
+test("the next values are prefetched while the caller works on the current ones", () => {
   // Each leaf has one value that fills a group.
   const file = join(parent, "groups");
   const leaf = Buffer.alloc(pageBytes);
@@ -99,7 +99,7 @@ test("the next values are on their way while the caller works on some", () => {
   expect(events).toEqual(["values", "values", 2, "values", 4, 6]);
 });
 
-test("the copy of a defragmentation asks for them, too", async () => {
+test("the copy of a defragmentation prefetches, too", async () => {
   const { leafPages, overflowPages } = verifyRoots(large)!.tables[0]!.tree;
   const source = openEnvironment(large);
   const { advised } = pagesRead((readAhead) => {
@@ -111,11 +111,11 @@ test("the copy of a defragmentation asks for them, too", async () => {
   expect(advised).toBeGreaterThan(0.9 * (leafPages + overflowPages));
 });
 
-test("it asks for nothing while nothing comes from the disk", () => {
+test("nothing is prefetched while no read goes to the disk", () => {
   expect(pagesRead((by) => scan(large, by), { isCold: false }).advised).toBe(0);
 });
 
-test("leaves that stand side by side come in runs, and are left to the system", () => {
+test("adjacent leaves form runs, which are left to the system's readahead", () => {
   const numbers = [9, ...Array.from({ length: LMDB_RUN_PAGES_MAX + 2 }, (_, i) => 20 + i)];
   const leaves = numbers.map((number) => ({ number }));
   const { advised } = pagesRead((readAhead) => {

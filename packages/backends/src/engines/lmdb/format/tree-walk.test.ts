@@ -6,14 +6,14 @@ import { engine } from "../engine.ts";
 import { PageSet } from "./tree-walk.ts";
 import { readTables } from "./verify.ts";
 
-test("each page is new once", () => {
+test("each page counts as new only at its first visit", () => {
   const set = new PageSet();
   const pages = [0, 1, 7, 8, 2 ** 15 - 1, 2 ** 15, 2 ** 32, 2 ** 32 + 1, 2 ** 40];
   expect(pages.filter((page) => set.add(page))).toEqual(pages);
   expect(pages.filter((page) => set.add(page))).toEqual([]);
 });
 
-test("reading the tables takes no memory by the size of the file", async () => {
+test("the memory for reading the tables does not grow with the file", async () => {
   const directory = scratchDirectory("lmdb");
   await (await engine.open({ directory })).close();
   const file = join(directory, "data.000001.mdb");

@@ -70,7 +70,7 @@ test("a file that was cut is found", () => {
   expect(() => verifyDataFile(damagedFile)).toThrow(BackendError);
 });
 
-test("what is asked before the check is over waits for it or checks itself", async () => {
+test("a read before the end of the check waits for it, or verifies its own pages", async () => {
   const whole = await engine.open({ directory });
   const [key, value] = model.scan("key")[300]!;
   expect(bytesToLatin1(whole.get("key", latin1ToBytes(key))!)).toBe(value);
@@ -160,7 +160,7 @@ test.each([undefined, revisionKey(9_000, 0)])(
   },
 );
 
-test("a store with a changed bit tells of it or is right, and never ends the process", async () => {
+test("a store with a flipped bit reports it or reads correctly, and never crashes the process", async () => {
   const prng = createPrng(seed);
   const bytes = readFileSync(file);
   let reported = 0;

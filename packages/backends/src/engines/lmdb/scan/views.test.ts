@@ -9,7 +9,7 @@ const parent = scratchDirectory("lmdb-views");
 const key = Buffer.from("k");
 const put = (value: string): Op => ({ bucket: "key", key, value: Buffer.from(value) });
 
-test("views of more commits than LMDB has places for by itself leave reads and commits alone", async () => {
+test("views of more commits than LMDB's default reader slots block no read or commit", async () => {
   const store = await engine.open({ directory: join(parent, "commits") });
   const views: View[] = [];
   for (let i = 0; i < 150; i++) {

@@ -27,7 +27,7 @@ function openStore(walPages = SQLITE_WAL_PAGES) {
   return { connection, clock, checkpoints, write, pagesIn };
 }
 
-test("a lull moves the journal's pages, unless they are few", async () => {
+test("an idle moment checkpoints the journal, unless it has few pages", async () => {
   const { clock, write, pagesIn } = openStore();
   write(SQLITE_LULL.pagesMin / 2);
   await clock.advance(SQLITE_LULL.ms);
@@ -39,7 +39,7 @@ test("a lull moves the journal's pages, unless they are few", async () => {
   expect(pagesIn("-wal")).toBe(0);
 });
 
-test("commits without a lull share one checkpoint", async () => {
+test("commits without a pause share one checkpoint", async () => {
   const { clock, write, pagesIn } = openStore();
   for (let i = 0; i < 4; i++) {
     expect(pagesIn("")).toBe(1);

@@ -69,7 +69,7 @@ test.each([
   expect(advised).toBeLessThan(store.writer.pragma("page_count", { simple: true }) as number);
 });
 
-test("it leaves a new store to the system, and asks for nothing that is in memory", () => {
+test("nothing is prefetched for a new store, or for pages that are in memory", () => {
   const { all, advised } = scanned(storeAfter(0, objectBytes));
   expect(advised).toBeLessThan(all / 10);
   expect(scanned(aged.large, { isCold: false }).advised).toBe(0);

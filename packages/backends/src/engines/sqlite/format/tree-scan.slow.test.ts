@@ -56,7 +56,7 @@ test("records that were written in the order of their keys", () => {
   store.close();
 });
 
-test("the order of keys ends a walk in a circle", () => {
+test("the check of key order ends a walk through a cycle of pages", () => {
   const store = smallStore();
   const root = store.writer.prepare(
     "SELECT rootpage FROM sqlite_schema WHERE name = 'key_records'",
@@ -73,7 +73,7 @@ test("the order of keys ends a walk in a circle", () => {
   damaged.close();
 });
 
-test("damage anywhere in the file is reported, or in what no record needs", () => {
+test("corruption anywhere in the file is reported, unless no record needs those bytes", () => {
   const store = smallStore();
   const expected = store.select("key");
   store.close();

@@ -31,7 +31,7 @@ test("a busy index is not taken for an empty journal", () => {
   expect(store.scan("key")).toBe(store.select("key"));
 });
 
-test("a journal that is partly, wholly and no more in the file", () => {
+test("a journal that is checkpointed partly, wholly or no longer", () => {
   put(0, 300);
   const early = store.view();
   const earlier = store.select("key");

@@ -70,6 +70,6 @@ test.each<[string, string, Store[], Store[]]>([
   expect(await compare(first, second)).toMatchObject({ result });
 });
 
-test("one member agrees with nobody", async () => {
+test("a single member has no other to agree with", async () => {
   expect(await compare([{ hash: 1 }])).toMatchObject({ result: "not compared" });
 });

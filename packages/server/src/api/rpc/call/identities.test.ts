@@ -11,7 +11,7 @@ test.each([
   { what: "through a gateway", given: { metadata: new CallMetadata({}) }, who: undefined },
   { what: "without --client-cert-auth", given: { takesCommonNames: false }, who: undefined },
   { what: "that was not verified", given: { authorized: false }, who: undefined },
-])("whether the certificate of a call $what says who calls", ({ given, who }) => {
+])("whether the certificate of a call $what identifies the caller", ({ given, who }) => {
   const usual = { metadata: new Map(), takesCommonNames: true, authorized: true };
   const { metadata, takesCommonNames, authorized } = { ...usual, ...given };
   const getPeerCertificate = () => ({ raw: Buffer.of(1), subject: { CN: "root" } });

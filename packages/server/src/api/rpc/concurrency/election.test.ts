@@ -32,7 +32,7 @@ async function values(stream: Observing, count: number): Promise<string[]> {
   return found;
 }
 
-test("candidates lead one after the other, and who observes sees each of them", async () => {
+test("candidates lead one after the other, and an observer sees each of them", async () => {
   const observing = client.observe();
   const first = await client.campaign(await client.grant(), "first");
   expect(await values(observing, 1)).toEqual(["first"]);
@@ -59,7 +59,7 @@ test("candidates lead one after the other, and who observes sees each of them", 
   observing.cancel();
 });
 
-test("who observes slowly is told of the newest leader all the same", async () => {
+test("a slow observer still learns of the newest leader", async () => {
   const observing = client.observe();
   const leader = await client.campaign(await client.grant(), "0");
   const filler = "x".repeat(100_000);
@@ -91,7 +91,7 @@ test("a candidate who gives up leaves no key behind", async () => {
   await client.until(`e/${lease.toString(16)}`, false);
 });
 
-test("a member that stops ends those who wait and those who observe", async () => {
+test("a member that stops ends waiting campaigns and observers", async () => {
   const observing = client.observe();
   const ended = new Promise<ServiceError>((resolve) => observing.on("error", resolve));
   observing.on("data", () => {});

@@ -90,7 +90,7 @@ test("the lock goes on in the order of arrival", async () => {
   expect(order).toEqual(Array.from({ length: CLIENTS }, (_, i) => i));
 });
 
-test("who brings no lease is given one of a minute", async () => {
+test("a caller without a lease gets one of a minute", async () => {
   const client = connect();
   const key = await client.lock("leased", 0n);
   const [, id] = /^leased\/([0-9a-f]+)$/.exec(key)!;
@@ -150,7 +150,7 @@ describe("a key is left behind by nobody who gave up waiting", () => {
   });
 });
 
-test("a waiting call that ends leaves a place that the same lease has taken since", async () => {
+test("a waiting call that ends does not remove a key that the same lease has taken since", async () => {
   const client = connect();
   const [held, lease] = [await client.grant(), await client.grant()];
   const key = `again/${lease.toString(16)}`;

@@ -66,7 +66,7 @@ test("a response that waits keeps nothing of what it has sent", async () => {
 });
 
 test.each([false, true])(
-  "a whole response waits unread for room; cancelled: %s",
+  "a whole response is not read until there is budget; cancelled: %s",
   async (cancelled) => {
     const [release, whenFree, respondParts] = [vi.fn(), vi.fn(), vi.fn()];
     const batches = vi.fn(function* () {

@@ -6,7 +6,7 @@ import { startEmbedded } from "../../../embed.ts";
 const KEYS = 20_000;
 const READS = 40;
 
-test("long reads beyond the places are served whole, and a short one passes them", async () => {
+test("long reads beyond the slots are served whole, and a short one passes them", async () => {
   const server = await startEmbedded({ backend: "memory", flags: { "max-txn-ops": KEYS } });
   const client = new Client({ endpoints: server.endpoints });
   onTestFinished(() => {

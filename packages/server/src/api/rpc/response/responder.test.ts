@@ -82,18 +82,21 @@ test.each([0, 5, 500])(
   },
 );
 
-test.each([5, 500])("so is each message of a stream, here of %i records", (records) => {
-  for (const isLast of [false, true]) {
-    const whole = rangeOf(records, { more: true });
-    const response = isLast ? whole : { ...whole, revision: 0, more: false, count: 0 };
-    const recorder = new Recorder();
-    responder.sendChunk(recorder as unknown as StreamCall, response, isLast);
-    const writer = new WireWriter();
-    writeRangeChunk(writer, response, isLast ? { encoder: header, term: TERM } : undefined);
-    expect(recorder.sent.equals(writer.toBytes())).toBe(true);
-    expect(recorder.sources).toBe(records === 500 && !isLast ? 1 : 0);
-  }
-});
+test.each([5, 500])(
+  "each message of a stream, here of %i records, is served in the bytes of its encoding",
+  (records) => {
+    for (const isLast of [false, true]) {
+      const whole = rangeOf(records, { more: true });
+      const response = isLast ? whole : { ...whole, revision: 0, more: false, count: 0 };
+      const recorder = new Recorder();
+      responder.sendChunk(recorder as unknown as StreamCall, response, isLast);
+      const writer = new WireWriter();
+      writeRangeChunk(writer, response, isLast ? { encoder: header, term: TERM } : undefined);
+      expect(recorder.sent.equals(writer.toBytes())).toBe(true);
+      expect(recorder.sources).toBe(records === 500 && !isLast ? 1 : 0);
+    }
+  },
+);
 
 test("one record is served in the bytes of its encoding, with a header that is kept", () => {
   let term = TERM;

@@ -16,7 +16,7 @@ test.each([0, 70])("a leader learns that a follower has applied %d entries", (ap
   expect(leader.of(2n)).toEqual({ applied, atMs: clock.nowMs() });
 });
 
-test("a response of etcd tells only that its member is there", () => {
+test("a response of etcd shows only that its member is alive", () => {
   const leader = memberAt(100);
   leader.heard(RESPONSE);
   expect(leader.of(2n)).toEqual({ applied: undefined, atMs: clock.nowMs() });

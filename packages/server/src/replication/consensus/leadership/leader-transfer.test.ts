@@ -91,7 +91,7 @@ test("a leader whose successor stops with it hands over to the next", async () =
   expect({ targets, lines }).toEqual({ targets: [2n], lines: [] });
 });
 
-test("a leader gives way to a voter that is connected and has all entries", async () => {
+test("a leader transfers its leadership to a voter that is connected and has all entries", async () => {
   const { transfer, targets } = leading([
     { match: 3 },
     { match: COMMITTED, away: true },
@@ -101,7 +101,7 @@ test("a leader gives way to a voter that is connected and has all entries", asyn
   expect(targets).toEqual([4n]);
 });
 
-test("it stays while there is none, and says so once", async () => {
+test("a leader stays while no voter can take over, and logs that once", async () => {
   const other = { match: 3, applied: 3 };
   const { transfer, targets, lines } = leading([other]);
   for (const change of [{}, { match: COMMITTED }]) {
@@ -120,14 +120,14 @@ test.each([
   { why: "has applied most", last: { applied: 49 }, target: 2n },
   { why: "has most, if it does not tell", last: { match: 49, applied: undefined }, target: 2n },
   { why: "responds", last: { silentMs: 600 }, target: 2n },
-])("before it stops it hands over to the voter that $why", async ({ last, target }) => {
+])("before a leader stops, it hands over to the voter that $why", async ({ last, target }) => {
   const fit = { match: COMMITTED, applied: COMMITTED };
   const { transfer, targets } = leading([fit, { ...fit, ...last } as Other]);
   await transfer.handOver();
   expect(targets).toEqual([target]);
 });
 
-test("one that leads again gives way once a minute at most", async () => {
+test("a leader that is elected again transfers its leadership at most once a minute", async () => {
   const { transfer, targets, clock, node } = leading([{ match: COMMITTED }]);
   for (const waitMs of [0, 59_000, 1_000]) {
     Object.assign(node, { leader: 1n, isLeader: true });

@@ -35,18 +35,18 @@ function applyHalf(node: Node): void {
   node.appliedIndex += 50;
 }
 
-test("a leader stands still when it has applied nothing of what has waited for the whole time", () => {
+test("a leader is stalled when it has applied none of its waiting entries for the whole period", () => {
   const still = { standsStill: true, appliedMin: 11 };
   expect(stallOf((node) => node.committedIndex++)).toEqual({ second: 8, ...still });
   const later = stallOf((node, second) => second > 20 && node.committedIndex++);
   expect(later).toEqual({ second: 28, ...still });
 });
 
-test("one that falls so far behind needs a successor that keeps pace", () => {
+test("a leader that falls far behind needs a successor that keeps pace", () => {
   expect(stallOf(applyHalf)).toEqual({ second: 15, standsStill: false, appliedMin: 1_310 });
 });
 
-test("a follower that is so far behind is told of as soon as it leads", () => {
+test("a follower that is far behind is reported as soon as it leads", () => {
   const stall = stallOf((node, second) => {
     applyHalf(node);
     node.isLeader = second >= 30;

@@ -15,11 +15,11 @@ function triesOf(id: bigint, { removed = 1n, leader = 1n, voters = VOTERS } = {}
   return tries;
 }
 
-test("the voters try one after the other, each once", () => {
+test("the voters campaign one after the other, each once", () => {
   expect(VOTERS.map((id) => triesOf(id))).toEqual([[7], [1], [4]]);
 });
 
-test("the next tries where an election has failed, and not where it has a winner", () => {
+test("the next voter campaigns after a failed election, and not after one with a winner", () => {
   expect(triesOf(3n, { leader: 0n })).toEqual([4]);
   expect(triesOf(3n, { leader: 2n })).toEqual([]);
 });
@@ -28,7 +28,7 @@ test("the last voter waits for its time-out, since a leader of etcd may still se
   expect(triesOf(2n, { voters: [2n] })).toEqual([]);
 });
 
-test("a learner does not try, and nobody does for a follower", () => {
+test("a learner does not campaign, and nobody does when a follower is removed", () => {
   expect(triesOf(4n)).toEqual([]);
   expect(triesOf(2n, { removed: 4n, leader: 0n })).toEqual([]);
 });

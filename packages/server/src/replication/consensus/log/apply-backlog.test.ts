@@ -25,7 +25,7 @@ function open(read: (first: number) => Promise<Entry[]>) {
   return { backlog, events, core };
 }
 
-test("reads a piece once, however often it is asked for", async () => {
+test("reads a chunk once, however often it is asked for", async () => {
   const { backlog, events } = open(async (first) => makeEntries(first, 2));
   expect([backlog.take(10), backlog.take(10)]).toEqual([undefined, undefined]);
   await settled();

@@ -96,7 +96,7 @@ test("the leader learns of a message that was lost, however many follow it", () 
   expect(receive(2, 3)).toEqual([6]);
 });
 
-test("of a batch that is too long the beginning is taken", () => {
+test("the beginning of a batch that is too long is accepted", () => {
   const { receive } = follower(2 * ENTRY_BYTES);
   expect(receive(6, 5, 4, 3, 2)).toEqual([4]);
   expect(receive(7, 6, 5)).toEqual([7]);

@@ -40,7 +40,7 @@ function leader({ storeBytes = 0 } = {}) {
   return { clock, reasons, away, compact };
 }
 
-test("the log stays for the slowest follower, however long it takes to catch up", () => {
+test("the log is kept for the slowest follower, however long it takes to catch up", () => {
   const { clock, compact } = leader();
   for (let last = 5_000, match = 10; match < last - CATCH_UP; last += COUNT, match += 110) {
     expect(compact(last, last, match, match + 5)).toBe(match);
@@ -49,7 +49,7 @@ test("the log stays for the slowest follower, however long it takes to catch up"
   expect(compact(100_000, 100_000, 99_990, 99_950)).toBe(99_950);
 });
 
-test("beside a small store it stays for none that is away, or needs a snapshot in any case", () => {
+test("with a small store the log is not kept for a follower that is away or needs a snapshot anyway", () => {
   const { away, reasons, compact } = leader();
   away.add(2n);
   expect(compact(1_000, 10, 900)).toBe(900);
@@ -72,21 +72,21 @@ test("a follower that goes away while it catches up has some time to come back",
 test.each([
   { behind: 1_000, entriesMax: 2_000 },
   { behind: CATCH_UP + 1, entriesMax: 2 * (COUNT + CATCH_UP) },
-])("one that is $behind behind may fall back to $entriesMax", ({ behind, entriesMax }) => {
+])("a follower that is $behind behind may fall back to $entriesMax", ({ behind, entriesMax }) => {
   const { compact } = leader();
   expect(compact(10 + behind, 10)).toBe(10);
   expect(compact(20 + entriesMax, 20)).toBe(20);
   expect(compact(31 + entriesMax, 30)).toBe(31 + entriesMax - CATCH_UP);
 });
 
-test("one that has caught up is judged anew when it falls behind again", () => {
+test("a follower that has caught up is judged anew when it falls behind again", () => {
   const { compact } = leader();
   expect(compact(100, 10)).toBe(10);
   expect(compact(200, 200)).toBe(150);
   expect(compact(5_000, 210)).toBe(210);
 });
 
-test("beside a large store it stays for one that is away, up to a share of the store", () => {
+test("with a large store the log is kept for a follower that is away, up to a fraction of the store", () => {
   const { away, reasons, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
   const gone = { state: "probe", match: 10, next: 11 } as const;
   away.add(2n);
@@ -94,7 +94,7 @@ test("beside a large store it stays for one that is away, up to a share of the s
   expect(reasons).toEqual(["it is away"]);
 });
 
-test("one that comes back in time may take longer than that to catch up", () => {
+test("a follower that comes back in time may take longer than that to catch up", () => {
   const { away, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
   away.add(2n);
   expect(compact(1_000, 10)).toBe(10);
@@ -102,7 +102,7 @@ test("one that comes back in time may take longer than that to catch up", () => 
   expect(compact(1_500, 20)).toBe(20);
 });
 
-test("a new leader keeps a margin for one that has never responded to it, and only once", () => {
+test("a new leader keeps a margin, only once, for a follower that has never responded to it", () => {
   const { away, compact } = leader({ storeBytes: 1_000 / serverLimits.lagStoreShare });
   const silent = { state: "probe", match: 0, next: 501 } as const;
   away.add(2n);

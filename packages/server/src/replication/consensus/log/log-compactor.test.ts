@@ -132,7 +132,7 @@ const SNAPSHOT_AT_101 = [
   "release 101",
 ];
 
-test("more than the count of entries make a snapshot: engine, file, record, and only then release", async () => {
+test("exceeding the snapshot count flushes the engine, writes file and record, and then releases", async () => {
   const compactor = open();
   await reach(compactor, COUNT);
   expect(events).toEqual([]);
@@ -236,7 +236,7 @@ test("while a member gets a snapshot, the entries behind it stay", async () => {
   expect(events.at(-2)).toBe(`compact ${202 - CATCH_UP}`);
 });
 
-test("what stands on the disk alone stays there, until it is compacted", async () => {
+test("entries that are only on the disk stay there until they are compacted", async () => {
   const compactor = open();
   unloaded = { first: 40, last: 90 };
   await reach(compactor, COUNT + 1);
@@ -298,7 +298,7 @@ test("what is applied during a snapshot makes no second one at the same time", a
   expect(events).toEqual(SNAPSHOT_AT_101);
 });
 
-test("the record of a leader's snapshot stands behind that of an own one, which is older", async () => {
+test("the record of a leader's snapshot follows that of the member's own, older snapshot", async () => {
   const compactor = open();
   applied = { index: 101, term: 1 };
   compactor.applied(101);
@@ -323,7 +323,7 @@ test.each([
   expect(events).toContain(compaction);
 });
 
-test("an engine that forgets keeps its whole log", async () => {
+test("an engine without persistence keeps its whole log", async () => {
   const compactor = open(false);
   await reach(compactor, 1_000_000);
   expect(events).toEqual([]);

@@ -5,7 +5,7 @@ import { recordingLogger } from "../../../shared/observe/testing/recording-logge
 import type { ReplicationOptions } from "../../replication-options.ts";
 import { createJoiningRaftLog } from "./open-raft-log.ts";
 
-test("a write of the log that takes more than a second is told of in etcd's words", async () => {
+test("a WAL write that takes more than a second is logged in etcd's words", async () => {
   const [clock, lines] = [new SimulatedClock(), [] as unknown[]];
   const timed = { observe() {} };
   const options = {

@@ -75,7 +75,7 @@ test.each(["follower", "engine"] as const)(
   },
 );
 
-test("a large piece is sent in messages of the usual size, and not kept", async () => {
+test("a large chunk is sent in messages of the usual size, and not kept", async () => {
   const { follow, taken, unloaded } = growingLog();
   await follow("follower", 8);
   const longest = Math.max(...taken.map(({ length }) => length));
@@ -83,7 +83,7 @@ test("a large piece is sent in messages of the usual size, and not kept", async 
   expect(unloaded.from(taken.at(-1)![0]!.index)?.length).toBeUndefined();
 });
 
-test("pieces shrink again when the writes end", async () => {
+test("chunks shrink again when the writes end", async () => {
   const { follow, node, load, asked } = growingLog();
   node.lastIndex = 10_000;
   await follow("follower", 8);

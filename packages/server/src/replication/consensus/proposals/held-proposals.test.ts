@@ -62,7 +62,7 @@ test("a follower's proposals wait until its snapshot is taken, and keep their or
   expect([held.holds(proposal(2)), stepped]).toEqual([false, [first]]);
 });
 
-test("they wait for a while only", () => {
+test("held proposals wait only for a limited time", () => {
   const { held, stepped, first } = behind();
   for (let i = 1; i < TICKS_MAX; i++) held.tick();
   expect(stepped).toEqual([]);
@@ -70,7 +70,7 @@ test("they wait for a while only", () => {
   expect(stepped).toEqual([first]);
 });
 
-test("they are not taken in a later term, in which the follower may propose them again", () => {
+test("held proposals are dropped in a later term, in which the follower may propose them again", () => {
   const { held, stepped, taken, node } = behind();
   node.term += 2;
   taken.add(2n);

@@ -75,7 +75,7 @@ test.each([
   expect(ask(0)).toBe(room + 1 + ROOM);
 });
 
-test("requests that a new leader gets again keep their room", () => {
+test("requests that are repeated to a new leader keep their budget", () => {
   const room = serverLimits.proposalsInFlightMax;
   expect(ask(room + 1, NOBODY, "x", 1)).toBe(room);
   node.term++;
@@ -84,7 +84,7 @@ test("requests that a new leader gets again keep their room", () => {
   expect(ask(0)).toBe(2 * room);
 });
 
-test("at a leader, those that have timed out keep their room", () => {
+test("at a leader, requests that have timed out keep their budget", () => {
   ask(ROOM);
   timeOut();
   expect(ask(2)).toBe(ROOM);
@@ -92,7 +92,7 @@ test("at a leader, those that have timed out keep their room", () => {
   expect(ask(0)).toBe(ROOM + 1);
 });
 
-test("at a follower they don't, since they may be lost", () => {
+test("at a follower, requests that have timed out free their budget, since they may be lost", () => {
   Object.assign(node, { isLeader: false, leader: 2n });
   ask(ROOM);
   proposer.expire();
@@ -101,7 +101,7 @@ test("at a follower they don't, since they may be lost", () => {
   expect(ask(ROOM + 1)).toBe(2 * ROOM);
 });
 
-test("nor do those of an earlier term", () => {
+test("requests of an earlier term free their budget", () => {
   expect(ask(ROOM + 1)).toBe(ROOM);
   node.term++;
   expect(ask(0)).toBe(ROOM + 1);
@@ -118,7 +118,7 @@ test("small requests pass the large ones that wait, up to a bound of their own",
   expect(large.length, "nor do they hold up the large ones").toBeGreaterThan(ROOM);
 });
 
-test("the longest small requests take no room of the large ones", () => {
+test("the longest small requests take no budget from the large ones", () => {
   const small = ask(2 * ROOM, NOBODY, "s", serverLimits.smallProposalBytesMax);
   expect([small, ask(1)]).toEqual([2 * ROOM, 2 * ROOM + 1]);
 });
@@ -136,7 +136,7 @@ const callOf = (peer: object) => ({ peer, cancelled: false }) as UnaryCall;
 test.each([
   ["a grant", (peer: object) => ownerOfCall(callOf(peer), NOBODY)],
   ["a compaction", (peer: object) => new CompactionOwner(callOf(peer), false, {} as never)],
-])("%s waits in the line of its client", (_, ownerOf) => {
+])("%s waits in the queue of its client", (_, ownerOf) => {
   ask(ROOM + 5, ownerOf({}));
   ask(1, ownerOf({}), "quiet");
   proposer.take(ids.high, lows()[1]!);

@@ -11,7 +11,7 @@ function waiting(client: object, failed: (error: ApiError) => void = () => {}) {
   return { field: ProposalField.put, request, owner, user: undefined, startMs: 0 };
 }
 
-test("a full queue refuses who has something in it, and takes the first request of another", () => {
+test("a full queue refuses a client that has requests in it, and takes the first of another", () => {
   const queue = new ProposalQueue(REQUESTS * request.length, new SimulatedClock());
   const [busy, calm] = [{}, {}];
   for (let i = 0; i < REQUESTS; i++) queue.add(waiting(busy));
@@ -26,7 +26,7 @@ test("a full queue refuses who has something in it, and takes the first request 
   expect(queue.size).toBe(REQUESTS);
 });
 
-test("who gave up makes room, and counts as a failure, as in etcd", () => {
+test("a request that was given up frees its slot, and counts as a failure, as in etcd", () => {
   const queue = new ProposalQueue(REQUESTS * request.length, new SimulatedClock());
   const client = {};
   const errors: string[] = [];

@@ -27,7 +27,7 @@ test("proposals are found by their entries while they are kept, also when repeat
 });
 
 // In a process of its own: after other tests V8 may allocate these objects in the old generation.
-test("their data is freed without a full garbage collection", () => {
+test("the data of sent proposals is freed without a full garbage collection", () => {
   const built = new URL("./sent-proposals.ts", import.meta.url);
   const script = `
     import { SentProposals } from "${built}";

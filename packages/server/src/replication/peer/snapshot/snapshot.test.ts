@@ -260,7 +260,7 @@ describe("a snapshot as records", () => {
   });
 });
 
-it("a snapshot as files is for members with the same form of them", async () => {
+it("a snapshot is sent as files only to members with the same file format", async () => {
   const forms = ["leveldb-1", "leveldb-1", "leveldb-2"];
   const [leader, same, other] = await Promise.all(
     forms.map((fileForm, i) => cluster.start({ id: BigInt(3 + i), takesRecords: true, fileForm })),

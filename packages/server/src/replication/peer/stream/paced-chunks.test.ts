@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { peerLimits } from "../limits.ts";
 import { type Chunk, PacedChunks, writeChunk } from "./paced-chunks.ts";
 
-test("a slow socket tells of its progress piece by piece, and gets all in order", async () => {
+test("a slow socket reports its progress chunk by chunk, and gets all in order", async () => {
   const writes: Buffer[] = [];
   const socket = new Writable({
     writev(parts, done) {
@@ -29,7 +29,7 @@ test("a slow socket tells of its progress piece by piece, and gets all in order"
 const { referencedDataBytesMin } = peerLimits;
 
 test.each([2, 16, referencedDataBytesMin - 1, referencedDataBytesMin, 100_000])(
-  "a chunk of %i bytes leaves with one write, and is told as taken after it",
+  "a chunk of %i bytes is sent with one write, and reported as consumed after it",
   async (bytes) => {
     const writes: string[] = [];
     const socket = new Writable({
