@@ -23,7 +23,7 @@ import { refuseUnfinishedRestore } from "./unfinished-restore.ts";
 import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.ts";
 import { hasWal } from "./wal/read-wal.ts";
 
-/** A data directory in the hands of this process. */
+/** A data directory that this process has locked. */
 export interface DataDir extends DataDirPaths, AsyncDisposable {
   /** True when a member ran here before. */
   readonly hasWal: boolean;
@@ -34,7 +34,7 @@ export interface DataDir extends DataDirPaths, AsyncDisposable {
    * --wal-dir at it. Creates the log's directory if needed. @throws what `lock` throws
    */
   lockLog(): Promise<void>;
-  /** Gives the directory free for another process; idempotent. */
+  /** Unlocks the directory for other processes; idempotent. */
   release(): Promise<void>;
 }
 
@@ -101,7 +101,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
   }
 }
 
-/** Its WAL may be gone or new, and its store still the old one. */
+/** After an interrupted salvage the WAL may be missing or new, and the store still the old one. */
 async function refuseUnfinishedSalvage(fs: FileSystem, paths: DataDirPaths): Promise<void> {
   const path = memberPath(paths, "salvaging");
   if ((await fs.stat(path)) === undefined) return;

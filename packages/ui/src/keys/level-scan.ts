@@ -46,9 +46,9 @@ const KEYS_MAX = 512;
 export class LevelScan {
   readonly #level: Level;
   #at: Bytes;
-  /** The folder that was passed and not counted. */
+  /** The folder that the scan has skipped, and whose keys are not counted yet. */
   #open: Bytes | undefined;
-  /** The next request ends behind all keys that begin so. */
+  /** The prefix that bounds the next request. */
   #near: Bytes;
   /** Requests without a key since the last one that had some. */
   #misses = 0;

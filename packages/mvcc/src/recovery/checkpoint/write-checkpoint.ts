@@ -32,12 +32,12 @@ export interface CheckpointSource {
    * @returns the revision that is durable then
    */
   readonly flush?: () => Promise<number>;
-  /** What has come while it was written, asked for at the end. */
+  /** The changes made while the checkpoint was written, which are appended last. */
   readonly delta?: () => AsyncIterable<DeltaFrame>;
 }
 
 export interface WrittenCheckpoint {
-  /** Without its delta. */
+  /** The size of the checkpoint without its delta. */
   readonly sizeBytes: number;
   /** Where the file ends, and the last revision that it knows of. */
   readonly position: number;

@@ -95,7 +95,7 @@ export class Identities {
     return given !== undefined && this.#auth.isAhead(given);
   }
 
-  /** The token may have expired since the stream began; only a revoked login counts for nobody. */
+  /** A stream outlives its token's expiry, but not its revocation. */
   #present({ call, began }: Followed): Found {
     if (tokenOf(call.metadata) === undefined) return this.#byCertificate(call);
     if (began === undefined || this.#auth.loginRefusal(began) !== undefined) return undefined;

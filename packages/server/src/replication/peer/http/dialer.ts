@@ -64,7 +64,7 @@ export class KeptConnections {
     return this.#secure;
   }
 
-  /** Ends them, those in use too. */
+  /** Closes all kept connections, including those in use. */
   close(): void {
     this.#plain.destroy();
     this.#secure?.destroy();
