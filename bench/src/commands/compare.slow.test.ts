@@ -133,6 +133,38 @@ it("sweeps an engine's last setting, or a server flag with numbers", async () =>
   await refused(`${SLOW}?url=12345,67890`).toThrow(/^--engines: entry 2 [^\d]*%2C$/);
 });
 
+it("sweeps two settings of an engine, or a setting that is not the last", async () => {
+  const engines = "leveldb?block=4KiB,64KiB&cache=1MB,2MB,lmdb?values=plain,zstd --cache-bytes 1";
+  const targets = await targetsOf({ engines, "no-etcd": true });
+  expect(targets.map(({ name }) => name.slice("kvorum ".length))).toEqual([
+    "leveldb?block=4KiB&cache=1MB",
+    "leveldb?block=4KiB&cache=2MB",
+    "leveldb?block=64KiB&cache=1MB",
+    "leveldb?block=64KiB&cache=2MB",
+    "lmdb?values=plain --cache-bytes=1",
+    "lmdb?values=zstd --cache-bytes=1",
+  ]);
+  expect(targets[2]!.point).toEqual({
+    axis: "cache",
+    value: "1MB",
+    curve: "kvorum leveldb?block=64KiB&cache",
+    outer: { axis: "block", value: "64KiB", curve: "kvorum leveldb?block&cache" },
+  });
+});
+
+it("sweeps over two lists, of ranges and of names", async () => {
+  const lists = ["--value-size=10-900,50", "--distribution=zipfian,latest"];
+  const { report, screen, files } = await compare("--engines=memory", "--workloads=put", ...lists);
+  expect(report.options).toMatchObject({
+    valueBytes: "10-900, 50",
+    distribution: "zipfian, latest",
+  });
+  expect(report.runs).toHaveLength(4);
+  expect(screen).toMatch(/--distribution +zipfian +latest\n10-900 +1\.00x +\S+x\n50 /);
+  expect(files.join()).toContain("Heat maps");
+  expect(files.join()).not.toContain("NaN");
+});
+
 it("plots each figure over a swept setting", () => {
   const { engines } = REPORTS;
   const targets = engines.targets.map((target, i) => ({

@@ -50,7 +50,7 @@ export async function compare(line: CommandLine): Promise<number> {
     const footprint = { directory: scratchOf(flags), servers: targets.length, load, storeBytes };
     // A suspended server would have its pauses in its profile.
     const ordered = profileDir === undefined ? await interleaved(planned, footprint) : planned;
-    settings.push(...ordered.map((one) => settingAt(one, { load, ...(at && { at }) })));
+    settings.push(...ordered.map((one) => settingAt(one, { load, at })));
   }
   return measureAndReport(line, {
     kind: "compare",
@@ -71,7 +71,7 @@ export async function compare(line: CommandLine): Promise<number> {
 async function compareRunning(line: CommandLine, points: readonly SweepPoint[]): Promise<number> {
   const { flags, given } = line;
   const { load, at } = points[0]!;
-  if (at?.axis === "key-size") {
+  if (at.some(({ axis }) => axis === "key-size")) {
     const why = "the keys of one size would lie in the ranges of the next";
     throw new BenchError("USAGE", `--key-size takes no list with --endpoint: ${why}`);
   }

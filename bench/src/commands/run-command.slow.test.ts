@@ -112,8 +112,7 @@ it.each([
   ["--streams 5 --rate 9 --workloads put,range", "--streams has no effect on put, range"],
   [
     "--connections 4",
-    "--connections has no effect on range-keys-only, range-count, snapshot-save, " +
-      "snapshot-restore, restart, start",
+    "--connections has no effect on snapshot-save, snapshot-restore, restart, start",
     "--connections has no effect above 1 on put-alone, range-alone",
   ],
   [
@@ -189,27 +188,33 @@ it.each([
   ["--endpoint unix://a", '"unix://a": must be HOST:PORT'],
   ["--endpoint 127.0.0.1", '"127.0.0.1": must be HOST:PORT'],
   ["--endpoint http://a:b@127.0.0.1:0", "give them with --user"],
-  ["--keys 10,20 --streams 1,2", "are both lists"],
+  ["--keys 10,20 --streams 1,2 --entropy 0,1", "--streams, --keys, --entropy are 3 lists"],
+  ["--keys 10,20 --engines leveldb?block=4KiB,8KiB&cache=1MB,2MB", "--keys, block, cache are 3"],
+  ["--value-size 100-10", '--value-size "100-10": give bytes, such as 256, or a range'],
+  ["--value-size 256,4k", '--value-size "4k": give bytes'],
+  ["--value-size 1-2000000", "--value-size 2000000: must be from 0 to 1048576"],
+  ["engines --distribution zipf", '--distribution "zipf": must be one of uniform, zipfian'],
+  ["engines --seed 1.5", "--seed 1.5: must be from 0"],
   ["--keys 100,000", "without thousands separators"],
-  ["--entropy 0,2", "--entropy must be from 0 to 1"],
+  ["--entropy 0,2", "--entropy 2: must be from 0 to 1"],
   ["engines --keys 10,20", "only compare sweeps"],
   ["--workloads put:30,range:70", "join the calls of a mix with +"],
   ["--workloads put:0+range:70", "with whole weights"],
-  ["--workloads put:1+restart:1", "of put, txn-put, range"],
+  ["--workloads put:1+restart:1", "of put, insert, delete, txn"],
   ["--no-etcd --engines lmdb\t--data-dir=a", "--data-dir can't be a contender's flag"],
   ["engines --engines lmdb\t--cache-bytes=1", "takes no server flags"],
   ["--baseline bench-report.json", "--json bench-report.json is the baseline"],
   ["engines --keys 1", "--keys 1: must be at least 5"],
-  ["engines --entropy 2", "--entropy must be from 0 to 1"],
+  ["engines --entropy 2", "--entropy 2: must be from 0 to 1"],
   ["engines --keys 1e9 --value-size 1e6", "free some space"],
-  ["engines --seconds 1", "unknown option '--seconds'"],
+  ["engines --seconds 0", "--seconds 0: must be above 0"],
+  ["engines --warmup 1", "unknown option '--warmup'"],
 ])("refuses %s before it measures", async (line, refusal) => {
   expect((await run(line)).refusal).toContain(refusal);
 });
 
-it("lists the maintainers' commands apart", async () => {
-  const [users, maintainers] = (await run("--help")).stdout!.split("For Kvorum's maintainers");
-  const commandsOf = (text = "") => text.match(/(?<=^ {2})[a-z]+(?= {2})/gm);
-  expect(commandsOf(maintainers)).toEqual(["readme"]);
-  expect([...commandsOf(users)!, ...commandsOf(maintainers)!].sort()).toEqual(VERBS.toSorted());
+it("keeps the maintainers' command out of the help", async () => {
+  const commands = (await run("--help")).stdout!.match(/(?<=^ {2})[a-z]+(?= {2})/gm);
+  expect(commands).toEqual(VERBS.filter((verb) => verb !== "readme"));
+  expect((await run("readme --help")).stdout).toContain("--chart");
 });

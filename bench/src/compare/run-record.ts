@@ -84,6 +84,8 @@ export interface SettingPosition {
   readonly value: string;
   /** Points of one curve share it: the server's name without the value. */
   readonly curve: string;
+  /** Where two settings are swept, the curve's own position in the other list. */
+  readonly outer?: SettingPosition;
 }
 
 export function isEtcd({ name }: Pick<ReportedTarget, "name">): boolean {
@@ -109,9 +111,12 @@ export function isFill(name: string): boolean {
 export interface CurvePosition {
   /** The flag on the x axis: "keys". */
   readonly axis: string;
-  readonly value: number;
+  /** A text if its list has names or ranges. */
+  readonly value: number | string;
   /** Points of one curve share it: "put". */
   readonly curve: string;
+  /** Where two flags are swept, the curve's own position in the other list. */
+  readonly outer?: CurvePosition;
 }
 
 /** The family of workloads in which every server gets the same load, so rates say nothing. */

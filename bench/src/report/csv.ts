@@ -28,7 +28,8 @@ export function renderCsv(report: Comparison): string {
     baseline?.changes.find((one) => one.workload === workload && one.target === target)?.speed;
   const records = report.workloads.flatMap(({ name, point }) =>
     summariesOf(report, name).map(({ target, unit, runs, ratio, errors, figures, typical }) => ({
-      workload: point?.curve ?? name,
+      workload: (point?.outer ?? point)?.curve ?? name,
+      ...(point?.outer && { [point.outer.axis]: point.outer.value }),
       ...(point && { [point.axis]: point.value }),
       server: target,
       rounds: runs.length,

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { BackendError, ENGINE_NAMES, isEngineName, shownBackend } from "@kvorum/backends";
+import { BackendError, ENGINE_NAMES, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../../bench-error.ts";
-import type { SettingPosition } from "../../compare/run-record.ts";
 import { findEtcds, kvorumTarget, type Target } from "../../compare/servers/target.ts";
 import { DISTRIBUTIONS, type Distribution } from "../../load/distributions.ts";
 import { checkLoadOptions, DEFAULT_LOAD, type LoadOptions } from "../../load/load-options.ts";
+import { namedTargets } from "./engine-list.ts";
 import type { Flags } from "./flags.ts";
 import { warn } from "./warn.ts";
 
@@ -14,16 +14,19 @@ import { warn } from "./warn.ts";
  * @throws BenchError "USAGE"
  */
 export async function targetsOf(flags: Flags): Promise<Target[]> {
-  const engines = flags["no-kvorum"] ? [] : (flags.engines?.split(",") ?? ENGINE_NAMES);
   const etcds = flags["no-etcd"] ? [] : await findEtcds(flags.etcd);
-  const isNamed = flags.engines !== undefined;
-  const loaded = await (isNamed ? namedTargets(engines) : Promise.all(engines.map(optionalTarget)));
-  const all = loaded.filter((target) => target !== undefined);
-  // An engine that was named is measured, whatever it keeps.
-  const isWanted = (target: Target): boolean => isNamed || target.isPersistent;
-  const targets = [...etcds, ...numbered(all.filter(isWanted))];
+  const engines = flags["no-kvorum"] ? [] : await enginesOf(flags);
+  const targets = [...etcds, ...numbered(engines)];
   if (targets.length > 0) return targets.map((target, i) => ({ ...target, isReference: i === 0 }));
   throw new BenchError("USAGE", "there is no server to measure: --etcd PATH names one");
+}
+
+/** Those that are named, whatever they keep; else those that store on disk. */
+async function enginesOf(flags: Flags): Promise<Target[]> {
+  const lists = listedFlags(flags).map((name) => `--${name}`);
+  if (flags.engines !== undefined) return namedTargets(flags.engines, lists);
+  const all = await Promise.all(ENGINE_NAMES.map(optionalTarget));
+  return all.filter((target): target is Target => target?.isPersistent === true);
 }
 
 /** Runs are told apart by the target's name, and an engine may be compared with itself. */
@@ -45,56 +48,6 @@ export async function optionalTarget(engine: string): Promise<Target | undefined
   }
 }
 
-/**
- * The entries of `--engines`. One that is no engine is another value of the setting before it, as in
- * "leveldb?block=4KiB,64KiB", and each value gets a target.
- */
-async function namedTargets(entries: readonly string[]): Promise<Target[]> {
-  const targets: Target[] = [];
-  let contender = "";
-  for (const [i, entry] of entries.entries()) {
-    try {
-      targets.push(await kvorumTarget(entry));
-      contender = entry;
-    } catch (cause) {
-      if (!(cause instanceof BackendError)) throw cause;
-      const isEngine = isEngineName(entry.split(/[?\s]/)[0]!) || /^\.{0,2}\//.test(entry);
-      const point = isEngine ? undefined : sweptSetting(targets.at(-1), entry);
-      if (point === undefined) {
-        const followsSettings = entries
-          .slice(0, i)
-          .some((earlier) => shownBackend(earlier) !== earlier || /\s--/.test(earlier));
-        if (isEngine || !followsSettings) throw unusable(cause);
-        // It may be the rest of a password, so it is not quoted.
-        const remedy = "If it belongs to the setting before it, write that comma as %2C";
-        throw new BenchError("USAGE", `--engines: entry ${i + 1} is no storage engine. ${remedy}`);
-      }
-      targets.push({ ...targets.pop()!, point });
-      const next = await kvorumTarget(contender.replace(/[^=\s]*$/, entry)).catch((error) => {
-        throw error instanceof BackendError ? unusable(error) : error;
-      });
-      targets.push({ ...next, point: { ...point, value: entry } });
-    }
-  }
-  return targets;
-}
-
-/**
- * The last setting of a target, if `value` can be another value of it. A secret is hidden in the
- * name, and so is none. A server flag may itself take a list, so only numbers sweep it.
- */
-function sweptSetting(target: Target | undefined, value: string): SettingPosition | undefined {
-  const match = /^(.*[?& ]([\w-]+))=([\w.]+)$/.exec(target?.name ?? "");
-  if (match === null || !/^[\w.]+$/.test(value)) return undefined;
-  const [, curve = "", axis = "", own = ""] = match;
-  const isNumeric = /^\d/.test(own) && /^\d/.test(value);
-  return axis.startsWith("--") && !isNumeric ? undefined : { axis, value: own, curve };
-}
-
-function unusable(cause: BackendError): BenchError {
-  return new BenchError("USAGE", cause.message.replace(/^--backend/, "--engines"), { cause });
-}
-
 /** A load that knows no endpoints yet. */
 export type OpenEnded = Omit<LoadOptions, "endpoints">;
 
@@ -107,7 +60,15 @@ export function loadOptions(flags: Flags): OpenEnded {
   return { ...load, ratePerSecond };
 }
 
-export const LOAD_FLAGS = [
+/** The flags of the load and the data that have a list of values. */
+export function listedFlags(flags: Flags) {
+  const others = ["value-size", "distribution", "rate"] as const;
+  return [...LOAD_FLAGS.map(([name]) => name), ...others].filter((name) =>
+    flags[name]?.includes(","),
+  );
+}
+
+const LOAD_FLAGS = [
   ["connections", "connections"],
   ["streams", "streams"],
   ["warmup", "warmupSeconds"],
@@ -124,7 +85,8 @@ function valueSizesOf(flags: Flags): Partial<Pick<OpenEnded, "valueBytes" | "val
   const text = flags["value-size"];
   if (text === undefined) return {};
   if (text.includes(",") || !Number.isNaN(Number(text))) {
-    return { valueBytes: parseNumber("value-size", text) };
+    // In a sweep, it must override the range of the first point.
+    return { valueBytes: parseNumber("value-size", text), valueRange: undefined };
   }
   const [, min = Number.NaN, max = Number.NaN] = /^(\d+)-(\d+)$/.exec(text)?.map(Number) ?? [];
   if (min <= max) return { valueBytes: Math.round((min + max) / 2), valueRange: [min, max] };

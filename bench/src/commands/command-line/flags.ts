@@ -116,11 +116,11 @@ const SERVERS = {
     help: {
       all: "engine names or module paths (default: those that store on disk)",
       engines:
-        "engine names or module paths; a list of values sweeps the last setting: " +
+        "engine names or module paths; a list of values sweeps a setting: " +
         "'leveldb?block=4KiB,64KiB' (default: those that store on disk)",
       compare:
         "engine names or module paths, each with any server flags: 'lmdb,lmdb --cache-bytes=1'. " +
-        "A list of values sweeps the last setting: 'leveldb?block=4KiB,64KiB' " +
+        "A list of values sweeps a setting: 'leveldb?block=4KiB,64KiB' " +
         "(default: those that store on disk)",
     },
     ignored: [ENDPOINT, withFlag("no-kvorum")],

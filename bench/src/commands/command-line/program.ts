@@ -17,7 +17,7 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
     summary: "runs workloads on every engine and on etcd, and compares them (the default)",
     details:
       "A list in one flag of the data or the load, such as --value-size 256,4096,65536, is a " +
-      "sweep with a plot. With --endpoint it measures servers that run already.",
+      "sweep with a plot, and two lists give heat maps. With --endpoint it measures servers that run already.",
     workloads: WORKLOADS,
   },
   page: { summary: "renders the HTML page and the table from a saved JSON report" },

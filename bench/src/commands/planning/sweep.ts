@@ -1,58 +1,71 @@
 import { BenchError } from "../../bench-error.ts";
+import type { CurvePosition } from "../../compare/run-record.ts";
 import type { Setting } from "../../compare/settings.ts";
 import type { CommandLine } from "../command-line/command-line.ts";
-import {
-  LOAD_FLAGS,
-  loadOptions,
-  type OpenEnded,
-  parseNumber,
-} from "../command-line/flag-values.ts";
+import { checkLists } from "../command-line/engine-list.ts";
+import { listedFlags, loadOptions, type OpenEnded } from "../command-line/flag-values.ts";
 
 /** One of the loads that a command line asks for. */
 export interface SweepPoint {
   readonly load: OpenEnded;
-  /** The flag that has a list, and this point's entry; undefined without a sweep. */
-  readonly at?: { readonly axis: string; readonly value: number };
+  /** Each flag that has a list, with this point's entry; empty without a sweep. */
+  readonly at: readonly Pick<CurvePosition, "axis" | "value">[];
 }
 
 /** Large values get fewer keys by default, since every point fills new stores. */
 const STORE_BYTES_MAX = 256e6;
 
-/** A point for each entry of the one flag that has a list, else one point. @throws BenchError "USAGE" */
+/** A point for each combination of the entries of the flags' lists. @throws BenchError "USAGE" */
 export function sweepOf({ flags, given }: CommandLine): SweepPoint[] {
-  const names = [...LOAD_FLAGS.map(([name]) => name), "value-size" as const, "rate" as const];
-  const [axis, other] = names.filter((name) => flags[name]?.includes(","));
-  if (axis === undefined) return [{ load: loadOptions(flags) }];
-  if (other !== undefined) {
-    throw new BenchError("USAGE", `--${axis} and --${other} are both lists: a sweep takes one`);
-  }
-  const entries = flags[axis]!.split(",");
-  const values = entries.map((entry) => parseNumber(axis, entry)).sort((a, b) => a - b);
-  // "100,000" is meant as one number.
-  if (new Set(values).size < values.length || entries.some((entry) => /^0\d/.test(entry))) {
-    const remedy = "list each number once, and without thousands separators";
-    throw new BenchError("USAGE", `--${axis} ${flags[axis]}: ${remedy}`);
-  }
-  const loads = values.map((value) => loadOptions({ ...flags, [axis]: String(value) }));
+  const axes = listedFlags(flags);
+  checkLists(axes.map((axis) => `--${axis}`));
+  const places = axes.reduce<SweepPoint["at"][]>(
+    (all, axis) =>
+      all.flatMap((at) => entriesOf(axis, flags[axis]!).map((value) => [...at, { axis, value }])),
+    [[]],
+  );
+  const loads = places.map((at) =>
+    loadOptions({
+      ...flags,
+      ...Object.fromEntries(at.map(({ axis, value }) => [axis, `${value}`])),
+    }),
+  );
   const recordBytes = Math.max(...loads.map(({ keyBytes, valueBytes }) => keyBytes + valueBytes));
-  const keysMax = given.keys === undefined ? STORE_BYTES_MAX / recordBytes : Infinity;
+  const isLimited = axes.length > 0 && given.keys === undefined;
+  const keysMax = isLimited ? Math.floor(STORE_BYTES_MAX / recordBytes) : Infinity;
   return loads.map((load, i) => ({
-    load: { ...load, keyCount: Math.min(load.keyCount, Math.floor(keysMax)) },
-    at: { axis, value: values[i]! },
+    load: { ...load, keyCount: Math.min(load.keyCount, keysMax) },
+    at: places[i]!,
   }));
+}
+
+/** Numbers are sorted. A list with names or ranges keeps its order. */
+function entriesOf(axis: string, list: string): (number | string)[] {
+  const texts = list.split(",");
+  const isNumeric = texts.every((text) => text.trim() !== "" && !Number.isNaN(Number(text)));
+  const entries = isNumeric ? texts.map(Number).sort((a, b) => a - b) : texts;
+  // "100,000" is meant as one number.
+  if (new Set<unknown>(entries).size === texts.length && !texts.some((text) => /^0\d/.test(text))) {
+    return entries;
+  }
+  const remedy = "list each value once, and numbers without thousands separators";
+  throw new BenchError("USAGE", `--${axis} ${list}: ${remedy}`);
 }
 
 /** The setting with the load of a point, and with rows that are named after it. */
 export function settingAt(setting: Setting, { load, at }: SweepPoint): Setting {
-  if (at === undefined) return setting;
   // How the servers are reached is not the point's to say.
   const { tls: _, ...own } = load;
-  const rows = setting.rows.map((row) => ({
-    ...row,
-    name: `${row.name} ${at.axis}=${at.value}`,
-    title: `${row.title}; --${at.axis} ${at.value}`,
-    point: { ...at, curve: row.name },
-    load: own,
-  }));
+  const rows = at.reduce(
+    (named, { axis, value }) =>
+      named.map((row) => ({
+        ...row,
+        name: `${row.name} ${axis}=${value}`,
+        title: `${row.title}; --${axis} ${value}`,
+        point: { axis, value, curve: row.name, ...(row.point && { outer: row.point }) },
+        load: own,
+      })),
+    setting.rows,
+  );
   return { ...setting, rows };
 }

@@ -40,24 +40,25 @@ export function sweepPlots(report: Comparison): Part[] {
 
 function plot(
   report: Comparison,
-  { axis, curve }: Omit<CurvePosition, "value">,
+  { axis, curve }: Pick<CurvePosition, "axis" | "curve">,
   [title, quantity, upright]: Measure,
 ): string {
   const rows = report.workloads.filter(
     ({ point }) => point?.axis === axis && point.curve === curve,
   );
+  const values = rows.map(({ point }) => point!.value);
+  // Names and ranges stand at even distances.
+  const places = values.map((value, i) => (typeof value === "number" ? value : i));
   const lines = report.targets.flatMap(({ name: target }) => {
     const points = rows
-      .map(
-        ({ name, point }) =>
-          [point!.value, medianOf(runsOf(report, name, target), quantity)] as const,
-      )
+      .map(({ name }, i) => [places[i]!, medianOf(runsOf(report, name, target), quantity)] as const)
       .filter(([, height]) => Number.isFinite(height));
     return points.length === 0 ? [] : [lineOf(report, target, points)];
   });
   if (lines.length === 0) return "";
-  const values = rows.map(({ point }) => point!.value);
-  const x = pointAxis(values, `--${axis}`, formatWhole);
+  const x = pointAxis(places, `--${axis}`, (place) =>
+    typeof values[0] === "number" ? formatWhole(place) : `${values[place]}`,
+  );
   const { unit } = report.runs.find((run) =>
     rows.some(({ name }) => name === run.workload),
   )!.result;

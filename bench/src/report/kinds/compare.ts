@@ -3,7 +3,9 @@ import { isOpenLoop, provenance, ratioNote, referenceName, roundsRun } from "../
 import { engineSummary } from "../engine-summary.ts";
 import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.ts";
 import { formatPercent, formatWhole } from "../format.ts";
+import { heatMaps, heatTables, sweptFigures } from "../heat-maps.ts";
 import { glance } from "../html/glance.ts";
+import { heatMapParts } from "../html/heat-map.ts";
 import { settingPlots } from "../html/setting-plots.ts";
 import { sweepPlots } from "../html/sweep-plots.ts";
 import { workloadSections } from "../html/workload-section.ts";
@@ -21,6 +23,10 @@ export const COMPARE: Kind = {
     renderTable(report, width),
     wrap(ratioNote(report), { width }),
     ...engineSummary(report, width),
+    ...heatTables(
+      heatMaps(report, sweptFigures(report, isOpenLoop(report) ? { p99: P99 } : { rate: RATE })),
+      width,
+    ),
   ],
   fullTable,
   markdown(report, above) {
@@ -49,7 +55,11 @@ export const COMPARE: Kind = {
       ]),
     );
     const sweeps = [...sweepPlots(report), ...settingPlots(report, figures)];
-    return [...sweeps, glance(report), ...workloadSections(report)];
+    const maps = heatMaps(
+      report,
+      sweptFigures(report, { rate: PER_SECOND, p99: P99, "server CPU each": CPU }),
+    );
+    return [...heatMapParts(maps), ...sweeps, glance(report), ...workloadSections(report)];
   },
   chart: {
     title: "Synthetic loads",

@@ -3,7 +3,9 @@ import { provenance, ratioNote } from "../conditions.ts";
 import { figureLine, hasValues } from "../figure-cells.ts";
 import { type DetailedLine, figureScreen, withDetails } from "../figure-screen.ts";
 import { escapeHtml, formatNumber, formatWhole } from "../format.ts";
+import { heatMaps, heatTables } from "../heat-maps.ts";
 import { figureTable } from "../html/figure-table.ts";
+import { heatMapParts } from "../html/heat-map.ts";
 import type { Part } from "../html/parts.ts";
 import { legend } from "../html/series.ts";
 import { settingPlots } from "../html/setting-plots.ts";
@@ -25,6 +27,13 @@ export const ENGINES: Kind = {
   },
   screen: (report, width) => [
     `${wrap(heading(report), { width })}\n\n${figureScreen(report, linesOf(report), { width })}`,
+    ...heatTables(
+      heatMaps(
+        report,
+        FIGURES.filter(({ of }) => of === q.RATE.of),
+      ),
+      width,
+    ),
   ],
   markdown: (report) => [
     `**${heading(report)}** ${ratioNote(report)} ${provenance(report, { isShared: false })}`,
@@ -33,14 +42,10 @@ export const ENGINES: Kind = {
   html(report) {
     const table = figureTable(report, withDetails(linesOf(report)));
     const content = `<p>${escapeHtml(heading(report))}</p>${table}`;
-    const figures = ROWS.map(([workload, label, detail, quantity]) => ({
-      workload,
-      label: `${label}, ${detail}`,
-      ...quantity,
-    }));
     return [
       { heading: "Results", content },
-      ...settingPlots(report, figures),
+      ...heatMapParts(heatMaps(report, FIGURES)),
+      ...settingPlots(report, FIGURES),
       ...steadyState(report),
     ];
   },
@@ -74,6 +79,12 @@ const ROWS: readonly (readonly [step: string, label: string, detail: string, q.Q
   ["steady", "CPU time", "per overwrite", FINE_CPU],
   ["steady", "peak memory", "in steady state", q.PEAK_MEMORY],
 ];
+
+const FIGURES = ROWS.map(([workload, label, detail, quantity]) => ({
+  workload,
+  label: `${label}, ${detail}`,
+  ...quantity,
+}));
 
 /** Without the rows that no engine has a figure for. */
 function linesOf(report: Comparison): DetailedLine[] {
