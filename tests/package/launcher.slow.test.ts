@@ -1,5 +1,13 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, cpSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
@@ -33,6 +41,14 @@ test("another build of Node with the same version gets a code cache of its own",
   copyFileSync(process.execPath, other);
   symlinkSync(join(process.execPath, "../../lib"), join(cwd, "lib"));
   expect([process.execPath, process.execPath, other, other].map(cachesAfter)).toEqual([1, 1, 2, 2]);
+});
+
+test("no other user may write the code cache, whatever the umask", () => {
+  const cwd = directoryWith({ "commands/one.js": "process.umask(0);" });
+  execFileSync(process.execPath, START, { cwd });
+  const cache = join(cwd, "cache");
+  const paths = [cache, ...readdirSync(cache).map((name) => join(cache, name))];
+  expect(paths.map((path) => statSync(path).mode & 0o777)).toEqual([0o755, 0o644]);
 });
 
 test.each([

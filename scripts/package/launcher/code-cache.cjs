@@ -64,9 +64,10 @@ function keepCode(script, file, run) {
     // Containers that share the package may all be process 1.
     const begun = `${file}.${process.pid}-${Math.random().toString(36).slice(2)}`;
     try {
-      mkdirSync(dirname(file), { recursive: true });
+      // Whoever can write here chooses the code that the next user runs, who may be root.
+      mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
       // V8 takes the code unchecked: a part that a power loss left out would crash every start.
-      writeFileSync(begun, script.createCachedData(), { flush: true });
+      writeFileSync(begun, script.createCachedData(), { flush: true, mode: 0o644 });
       // Whoever starts meanwhile finds all of it or nothing.
       renameSync(begun, file);
     } catch {
