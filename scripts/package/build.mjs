@@ -29,7 +29,7 @@ const SCRIPTS = {
 };
 const BENCH = { "kvorum-bench": "bench/src/main" };
 
-/** Libraries with native parts, which find these beside themselves, are not bundled. */
+/** Native libraries are not bundled, since they look for their binaries beside their own files. */
 const manifest = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 const options = {
@@ -37,7 +37,7 @@ const options = {
   platform: "node",
   external: Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies }),
   tsconfig: false,
-  /** Its complaints about other people's code change nothing; an import that it can't find does. */
+  /** Warnings about the libraries' code are ignored, but an unresolved import fails the build. */
   onLog(_level, log) {
     if (log.code === "UNRESOLVED_IMPORT") throw new Error(log.message);
   },
@@ -110,7 +110,7 @@ async function bundleTypes() {
 
 const build = identify(root);
 if (isAsNewAsSources()) {
-  // A commit changes no file.
+  // The commit may have changed, even though no source has.
   writeStamp(dist, build);
 } else {
   rmSync(draft, { recursive: true, force: true });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { rolldown } from "rolldown";
 import { refuseOldNode } from "../refuse-old-node.mjs";
 import { lineTables, WITH_MAPS } from "./line-tables.mjs";
-import { forKeptCode, lazyRequires, scriptsByPlace, workspace } from "./plugins.mjs";
+import { forCodeCache, lazyRequires, scriptsByPlace, workspace } from "./plugins.mjs";
 import { draft, root } from "./state.mjs";
 
 const COMMANDS = {
@@ -14,8 +14,8 @@ const COMMANDS = {
 };
 
 /**
- * Each command is bundled by itself: what a command always needs is one file, whose code V8 can keep,
- * and no call goes from file to file.
+ * Bundles each command separately. All that it needs at its start is then one file, which has one
+ * code cache and no calls between modules.
  */
 export async function bundleCommands(options) {
   for (const folder of ["bin", "commands"]) mkdirSync(join(draft, folder));
@@ -40,17 +40,17 @@ async function bundleCommand(options, name, { source, run }) {
       scriptsByPlace(root),
       lazyRequires(),
       lineTables(),
-      forKeptCode(),
+      forCodeCache(),
     ],
   });
   const { output } = await bundle.write({
     ...WITH_MAPS,
     dir: join(draft, "commands"),
     format: "cjs",
-    // A process keeps the text of its code in memory.
+    // Comments would cost memory, since V8 keeps the source text.
     comments: false,
     entryFileNames: "[name]-[hash].js",
-    // All that a start needs in one file, also what is shared with code that is loaded later.
+    // One file has all that a start needs, including code shared with chunks that load later.
     codeSplitting: { groups: [{ name: "start", tags: ["$initial"] }] },
     chunkFileNames: `${name}-[name]-[hash].js`,
   });
@@ -59,7 +59,7 @@ async function bundleCommand(options, name, { source, run }) {
   return output;
 }
 
-/** An executable begins as that of the workspace does, which starts Node with its flags. */
+/** Writes an executable. Its shell header, which sets Node's flags, is copied from the workspace's. */
 function writeCommand(name, source, code) {
   const workspaces = join(root, source, "..", "..", "bin", `${name}.js`);
   const [head] = /^#!.*\n(":" \/\*\n(?:.*\n)*?\*\/;\n)?/.exec(readFileSync(workspaces, "utf8"));

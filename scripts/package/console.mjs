@@ -5,7 +5,7 @@ import { root } from "./state.mjs";
 
 export { consoleFiles } from "./state.mjs";
 
-/** @returns what it was bundled of, for the licences */
+/** @returns the bundler's output, for the list of licences */
 export async function buildConsole() {
   const { output } = await build({
     root: join(root, "packages", "ui"),

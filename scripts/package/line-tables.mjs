@@ -1,4 +1,4 @@
-// Beside each bundle a table from its positions to source lines, for logs and stacks.
+// Writes a table beside each bundle that maps its positions to source lines, for logs and stacks.
 // packages/base/src/node/source-lines.ts reads it, and draws the format.
 import { dirname, join, relative, sep } from "node:path";
 import { decode } from "@jridgewell/sourcemap-codec";
@@ -47,7 +47,7 @@ export function lineTable({ code, map, fileName }, folder) {
   return Buffer.concat([Buffer.from(`${JSON.stringify(sources)}\n`), bytes]);
 }
 
-/** One record wherever the one before it would give a wrong line. */
+/** Adds a record only where the previous one would give a wrong line. */
 function recordsOf(texts, mappings, indexes) {
   const records = [];
   let last = { source: UINT16_MAX };

@@ -1,4 +1,4 @@
-// What the bundler must know of this workspace.
+// The bundler's plugins for this workspace.
 import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { rolldown } from "rolldown";
@@ -7,7 +7,7 @@ import { STAMP } from "./stamp.mjs";
 import { WORKSPACE_ENTRIES } from "./workspace-entries.mjs";
 
 /**
- * Finds `@kvorum/…` among the sources, or among declarations that are laid out as they are.
+ * Resolves `@kvorum/…` to the sources, or to declarations with the same layout.
  * @param ending the extension of the files there
  */
 export function workspace(root, ending) {
@@ -32,7 +32,7 @@ const SCRIPT = /new URL\("(\.[\w./-]+\.ts)", import\.meta\.url\)/g;
 const OTHER_FILE =
   /new URL\("(?![./]+dist\/)(\.[\w./-]+\.(?:json|md|mod|br|metrics)|[\w./-]+\/bin\/\w+\.js)", import\.meta\.url\)/g;
 
-/** Other files of the workspace, which the bench names: the package has them where the root has. */
+/** The URL of another file that the bench uses. Its path in the package is that in the workspace. */
 function otherFile(root, id, name) {
   const path = relative(root, join(id, "..", name));
   const place = path.replace(/^packages\/\w+\/bin\/(\w+)\.js$/, "dist/bin/$1.cjs");
@@ -113,8 +113,8 @@ function scripts(root, { place, consoleUrl }) {
 }
 
 /**
- * Scripts of threads and processes are named by their source. Each becomes a file of the bundle, and
- * is named by its place there.
+ * Emits each worker's and child's script as a file of the bundle, and rewrites the URL of its source
+ * to the URL of that file.
  */
 export function scriptsByUrl(root) {
   // The stamp is written when the bundles are done.
@@ -143,7 +143,7 @@ export function scriptsByUrl(root) {
   };
 }
 
-/** The same for a bundle in a folder beside those files, which another one makes. */
+/** Rewrites the URLs only, for a bundle that shares the scripts which `scriptsByUrl` emits. */
 export function scriptsByPlace(root) {
   return scripts(root, {
     place: (_, fileName) => `new URL("../${fileName}", import.meta.url)`,
@@ -152,14 +152,14 @@ export function scriptsByPlace(root) {
 }
 
 /**
- * Makes a file fit for `start.cjs`, which runs it with code that V8 has kept: in such code `import()`
- * fails, so that it is a function of the loader. Other letters than ASCII's are written as escapes;
- * strings, templates and patterns mean the same with them.
+ * Prepares a bundle for `start.cjs`. `import()` fails in code from a code cache, so it becomes a call
+ * of a function that the launcher passes in. Characters outside ASCII become escapes, which mean the
+ * same in strings, templates and regular expressions.
  */
-export function forKeptCode() {
+export function forCodeCache() {
   const toEscape = (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return {
-    name: "for-kept-code",
+    name: "for-code-cache",
     generateBundle(_, output) {
       for (const chunk of Object.values(output)) {
         if (!chunk.isEntry) continue;
@@ -172,7 +172,7 @@ export function forKeptCode() {
 }
 
 /**
- * Has ES modules load these libraries by `require`. To `import` one, Node reads its files one by one
+ * Makes ES modules load these libraries by `require`. To `import` one, Node reads its files one by one
  * through the thread pool, and searches them for exports: half of what a thread's start took.
  */
 export function byRequire(libraries) {
@@ -192,8 +192,8 @@ export function byRequire(libraries) {
 }
 
 /**
- * `createRequire` hides from the bundler what is loaded when it is first used. Without it the bundler
- * takes such a library in, and still runs it only then.
+ * Removes `createRequire`, which hides lazily loaded libraries from the bundler. The bundler then
+ * includes such a library, and still runs it only at its first use.
  */
 export function lazyRequires() {
   const line = "const require = createRequire(import.meta.url);\n";

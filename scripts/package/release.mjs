@@ -23,10 +23,10 @@ import { root } from "./state.mjs";
 const ARCHITECTURE = process.arch;
 const MACHINE = { x64: "x86_64", arm64: "aarch64" }[ARCHITECTURE];
 const PLATFORM = `linux-${ARCHITECTURE}`;
-/** The Node of the archive, a long-term release: the package of npm that has it, and its version. */
+/** The npm package with the archive's Node, which is a long-term release. */
 const RUNTIME_NAME = `node-${PLATFORM}`;
 const RUNTIME_VERSION = "26.15.1";
-/** What libraries bring along for compiling them, and for other machines. */
+/** The files that a library needs only to be compiled, tested or read. */
 const UNUSED = /^(deps|src|include|docs|test|\.github|binding\.gyp)$|\.([cm]?ts|map|c|cc|cpp|h)$/;
 const WARM_MAX_MS = 60_000;
 
@@ -49,15 +49,15 @@ function install() {
   const packed = npm(root, "pack", "--silent", "--pack-destination", stage).split("\n").at(-1);
   const runtime = `${RUNTIME_NAME}@${RUNTIME_VERSION}`;
   const quietly = ["--no-audit", "--no-fund", "--loglevel=error", "--ignore-scripts"];
-  // By name, since npm would pass over an optional library that fails to install.
-  // Not the binary for one platform, which npm would refuse on the others.
+  // Optional libraries are named, since npm would otherwise skip one that fails to install.
+  // crc32-sse42 is left out, since npm would refuse it on other platforms than x64.
   const optional = Object.entries(optionalDependencies)
     .filter(([name]) => name !== "crc32-sse42")
     .map(([name, of]) => `${name}@${of}`);
   npm(library, "install", join(stage, packed), runtime, ...optional, ...quietly);
 }
 
-/** The folders of the installed packages, also those within others. */
+/** The folders of the installed packages, including nested ones. */
 function packagesIn(folder) {
   if (!existsSync(folder)) return [];
   return readdirSync(folder).flatMap((entry) => {
@@ -130,14 +130,14 @@ function writeCommands() {
   for (const [command, target] of Object.entries(bin)) {
     writeFileSync(join(place, command), launcher(target), { mode: 0o755 });
   }
-  // In a folder of their own, so that putting the archive on the PATH hides no real etcd.
+  // These get their own folder, so that putting the archive on the PATH hides no real etcd.
   mkdirSync(join(place, "etcd-bin"));
   for (const suffix of ["", "ctl", "utl"]) {
     symlinkSync(`../kvorum${suffix}`, join(place, "etcd-bin", `etcd${suffix}`));
   }
 }
 
-/** Runs each command once: V8's code is kept in the archive, so that the first start is quick, too. */
+/** Runs each command once, so that the archive has a code cache and the first start is quick. */
 async function warm() {
   const cache = join(modules, "kvorum", "dist", "cache");
   for (const command of ["kvorumctl", "kvorumutl"]) {
@@ -150,12 +150,12 @@ async function warm() {
   const args = ["--data-dir", join(stage, "data"), ...urls, ...peers, ...cluster];
   const server = spawn(join(place, "kvorum"), args, { stdio: "inherit" });
   const ended = once(server, "exit");
-  const isKept = () =>
+  const isCached = () =>
     readdirSync(cache).some((file) => /^kvorum-.*-x64$|^kvorum-.*-arm64$/.test(file));
-  for (let waitedMs = 0; !isKept() && waitedMs < WARM_MAX_MS; waitedMs += 100) await delay(100);
+  for (let waitedMs = 0; !isCached() && waitedMs < WARM_MAX_MS; waitedMs += 100) await delay(100);
   server.kill();
   await ended;
-  if (!isKept()) throw new Error("the server of the archive does not start");
+  if (!isCached()) throw new Error("the server of the archive does not start");
 }
 
 try {

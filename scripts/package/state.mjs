@@ -5,12 +5,12 @@ import { fileURLToPath } from "node:url";
 
 export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export const dist = join(root, "dist");
-/** Where the next `dist` is made: what runs meanwhile finds the last one whole. */
+/** Where the next `dist` is built, so that running programs keep a complete one. */
 export const draft = join(root, ".kvorum", "package");
 
 /** Where a member finds the console when it runs from the sources. */
 export const consoleFiles = join(root, "packages", "ui", "dist-page");
-/** Beside those in src/. */
+/** The console's sources outside src/. */
 const CONSOLE_SOURCES = ["packages/ui/index.html", "packages/ui/vite.config.ts"];
 
 const mark = join(dist, ".built");

@@ -29,7 +29,7 @@ const BURST = `setTimeout(() => {
   console.log(String(oldBytes() - before));
 }, 2_100);`;
 
-/** Runs it without and with kept code, which must stay valid. @returns the numbers that it printed */
+/** Runs it without and with a code cache, which must stay valid. @returns the printed numbers */
 function runTwice(command: string, ...nodeFlags: string[]): number[] {
   const place = mkdtempSync(join(tmpdir(), "kvorum-start-"));
   onTestFinished(() => rmSync(place, { recursive: true }));
@@ -42,11 +42,11 @@ function runTwice(command: string, ...nodeFlags: string[]): number[] {
     const args = [...nodeFlags, "--expose-gc", "-e", start];
     const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: place, encoding: "utf8" });
     expect(stderr).not.toContain("flag");
-    const [kept] = readdirSync(join(place, "cache"));
-    const keptMs = statSync(join(place, "cache", kept!)).mtimeMs;
-    return { printed: Number.parseInt(stdout, 10), keptMs };
+    const [cache] = readdirSync(join(place, "cache"));
+    const cachedMs = statSync(join(place, "cache", cache!)).mtimeMs;
+    return { printed: Number.parseInt(stdout, 10), cachedMs };
   });
-  expect(runs[1]!.keptMs).toBe(runs[0]!.keptMs);
+  expect(runs[1]!.cachedMs).toBe(runs[0]!.cachedMs);
   return runs.map(({ printed }) => printed);
 }
 
@@ -54,7 +54,7 @@ test("a server's objects die young again after a burst", () => {
   expect(Math.max(...runTwice(BURST))).toBeLessThan(2e6);
 });
 
-/** Prints 1 if V8 gets this flag when the member serves, and stays until the code is kept. */
+/** Prints 1 if V8 gets this flag when the member serves, and stays until the cache is written. */
 const setsWhenServing = (flag: string) => `const v8 = require("node:v8");
 const { setFlagsFromString } = v8;
 const flags = [];
@@ -66,11 +66,11 @@ setTimeout(() => {}, 2_100);`;
 const SERVE = setsWhenServing("--invocation-count-for-maglev=30");
 const IF_MAGLEV = Number(process.versions.node.startsWith("26."));
 
-test("a member whose code is kept optimizes early once it serves, if its Node can", () => {
+test("a member with a code cache optimizes early once it serves, if its Node can", () => {
   expect(runTwice(SERVE)).toEqual([0, IF_MAGLEV]);
 });
 
-test("but not where memory is scarce", () => {
+test("a member doesn't optimize early where memory is scarce", () => {
   expect(runTwice(SERVE, "--max-semi-space-size=1")).toEqual([0, 0]);
 });
 

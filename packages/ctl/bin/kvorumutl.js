@@ -1,6 +1,6 @@
 #!/bin/sh
 ":" /*
-# To sh this is a script, to Node a comment: packages/server/bin/kvorum.js says why.
+# This block is a shell script, and a comment for Node. packages/server/bin/kvorum.js explains it.
 trap hangup=ends HUP
 kill -HUP $$
 [ -n "$hangup" ] || export KVORUM_NOHUP=1

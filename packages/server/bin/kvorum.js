@@ -1,18 +1,18 @@
 #!/bin/sh
 ":" /*
-# To sh this is a script that starts Node, to Node a comment.
-# Two flags of V8 stand at the end; `env -S` could give them, but BusyBox has none. A larger young
-# generation is no faster. And old garbage is left until there are 128 MB: to collect it holds up all
-# requests for 10 to 20 ms, and V8 would do it for each 24 MB of values, though these lie outside its heap.
-# Node forgets at its start that SIGHUP was ignored, as nohup has it. sh knows: it sets no trap then.
+# This block is a shell script that starts Node with V8's flags, and Node reads it as a comment.
+# `env -S` could pass the flags too, but BusyBox lacks it.
+#
+# Node resets SIGHUP at its start, so it can't tell that it runs under nohup. The shell can, since it
+# sets no trap for an ignored signal.
 trap hangup=ends HUP
 kill -HUP $$
 [ -n "$hangup" ] || export KVORUM_NOHUP=1
-# One heap of the C library for all threads: with one for each, a third of a busy store's memory lay in
-# their holes.
+# All threads share one malloc arena. With one for each, a third of a busy member's memory was lost to
+# fragmentation.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
-# V8 compiles and collects in four threads, which on few cores crowd out the one that serves. With 0 Node
-# takes one less than there are cores.
+# V8's four background threads compete with the event loop on a machine with few cores. With 0, Node
+# starts one thread fewer than there are cores.
 threads=
 [ "$(nproc 2>/dev/null || echo 5)" -gt 4 ] || threads=--v8-pool-size=0
 # Whether this cgroup or an ancestor allows less than 512 MiB, as in base/src/node/memory-limit.ts.
@@ -35,19 +35,22 @@ is_memory_scarce() {
   done </proc/self/cgroup
   return 1
 }
-# Below that limit the young generation is small, and the C library gives memory back as soon as it is
-# free. That saves 30 to 60 MB, for a fifth more CPU time in puts. Node picks this size by itself, but
-# only if the limit is its own cgroup's.
-# `--expose-gc` is what src/process/bound-garbage.ts sets there: V8 would refuse code that it kept
-# before under other flags.
+# Below that limit the young generation is small, and malloc returns free memory to the system at once.
+# That saves 30 to 60 MB, and costs a fifth more CPU time for puts. Node picks this size by itself only
+# if the limit is on its own cgroup.
+# src/process/executable/bound-garbage.ts needs `--expose-gc` there. Setting it later would invalidate
+# the code cache.
 if is_memory_scarce 2>/dev/null; then
   export MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=1048576
   exec node $threads --max-semi-space-size=1 --expose-gc "$0" "$@"
 fi
-# The C library raises its bounds with the largest block that was ever freed, and hardly gives memory back
-# then. Fixed ones save a quarter of what a busy member has.
+# By default malloc raises these thresholds to the largest block that was ever freed, and then rarely
+# returns memory to the system. Fixed thresholds save a quarter of a busy member's memory.
 export MALLOC_MMAP_THRESHOLD_="${MALLOC_MMAP_THRESHOLD_:-1048576}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_:-16777216}"
+# A larger young generation is no faster. The old generation is not collected below 128 MB: each
+# collection pauses all requests for 10 to 20 ms, and V8 would start one for every 24 MB of values,
+# although these are outside its heap.
 exec node $threads --max-semi-space-size=8 --initial-old-space-size=128 "$0" "$@"
 */;
 import { createRequire } from "node:module";

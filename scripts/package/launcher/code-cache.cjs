@@ -1,25 +1,27 @@
-// Keeps the code that V8 made of a command for its next start, which spares half of what starting
-// takes. Node's own cache (module.enableCompileCache) lacks the functions that a start goes on to call.
+// Saves V8's compiled code of a command in cache/, beside the code that it is made of.
+//
+// Rejected: module.enableCompileCache. It lacks the functions that are compiled at their first call,
+// so a member's start took about 15 % more CPU time than with this cache.
 const { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } = require("node:fs");
 const { basename, dirname, join } = require("node:path");
 const { Script } = require("node:vm");
-const { freeCompilerMemory, KEEP_AFTER_MS } = require("./v8-flags.cjs");
+const { freeCompilerMemory, CACHE_AFTER_MS } = require("./v8-flags.cjs");
 
 /**
- * Compiles a command with the code that an earlier start kept, or else keeps its code later.
+ * Compiles a command with its code cache. If there is no valid one, it is written later.
  * @param {string} code
  * @param {string} file
  * @param {import("./start.cjs").Run} run
  */
 exports.compile = (code, file, run) => {
   const build = nodeBuild();
-  const kept = join(__dirname, "cache", `${basename(file)}-${build}-${process.arch}`);
-  const cachedData = build === undefined ? undefined : read(kept);
+  const cacheFile = join(__dirname, "cache", `${basename(file)}-${build}-${process.arch}`);
+  const cachedData = build === undefined ? undefined : read(cacheFile);
   const script = new Script(code, { filename: file, cachedData });
-  const isKept = cachedData !== undefined && !script.cachedDataRejected;
-  if (!isKept && build !== undefined) keepCode(script, kept, run);
+  const isCached = cachedData !== undefined && !script.cachedDataRejected;
+  if (!isCached && build !== undefined) saveLater(script, cacheFile, run);
   free(cachedData);
-  return { script, isKept };
+  return { script, isCached };
 };
 
 /**
@@ -45,7 +47,7 @@ function read(file) {
   try {
     return readFileSync(file);
   } catch {
-    // Not there yet, or not for this user.
+    // It doesn't exist yet, or this user may not read it.
     return undefined;
   }
 }
@@ -55,29 +57,29 @@ function read(file) {
  * @param {string} file
  * @param {import("./start.cjs").Run} run
  */
-function keepCode(script, file, run) {
-  const keep = () => {
-    process.off("exit", keep);
+function saveLater(script, file, run) {
+  const save = () => {
+    process.off("exit", save);
     clearTimeout(timer);
-    // The next start has V8's default, and would refuse code that was kept under another value.
+    // The next start has V8's default, and would reject a cache made under another value.
     if (run === "long") freeCompilerMemory("when idle");
     // Containers that share the package may all be process 1.
-    const begun = `${file}.${process.pid}-${Math.random().toString(36).slice(2)}`;
+    const temporary = `${file}.${process.pid}-${Math.random().toString(36).slice(2)}`;
     try {
       // Whoever can write here chooses the code that the next user runs, who may be root.
       mkdirSync(dirname(file), { recursive: true, mode: 0o755 });
-      // V8 takes the code unchecked: a part that a power loss left out would crash every start.
-      writeFileSync(begun, script.createCachedData(), { flush: true, mode: 0o644 });
-      // Whoever starts meanwhile finds all of it or nothing.
-      renameSync(begun, file);
+      // V8 doesn't verify the file, so one that a power loss has torn would crash every start.
+      writeFileSync(temporary, script.createCachedData(), { flush: true, mode: 0o644 });
+      // A concurrent start finds either the whole file or none.
+      renameSync(temporary, file);
     } catch {
-      // The package belongs to somebody else, or the disk is full: it works without.
-      removeIfPossible(begun);
+      // The package is read-only for this user, or the disk is full. The cache is optional.
+      removeIfPossible(temporary);
     }
   };
-  const timer = setTimeout(keep, KEEP_AFTER_MS).unref();
-  // `kvorum --version` would keep too little for a start.
-  if (run === "short") process.on("exit", keep);
+  const timer = setTimeout(save, CACHE_AFTER_MS).unref();
+  // `kvorum --version` exits before it has compiled what a server needs, so only tools save at exit.
+  if (run === "short") process.on("exit", save);
 }
 
 /** @param {string} file */
@@ -85,12 +87,12 @@ function removeIfPossible(file) {
   try {
     rmSync(file);
   } catch {
-    // It was never made, or is another user's.
+    // The file was never created, or belongs to another user.
   }
 }
 
 /**
- * Hands the memory to an object that dies young: else it would wait for the first full collection.
+ * Moves the memory to a short-lived object. Otherwise only a full collection would free it.
  * @param {Buffer<ArrayBuffer> | undefined} bytes
  */
 function free(bytes) {

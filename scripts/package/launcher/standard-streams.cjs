@@ -5,9 +5,9 @@ const { constants, fstatSync, openSync, readlinkSync, writeSync } = require("nod
 
 /** What a pipe that polls as writable takes without blocking. Source: PIPE_BUF in limits.h. */
 const PIPE_BUF_BYTES = process.platform === "linux" ? 4_096 : 512;
-/** The same for a terminal: the unit in which Linux allocates its buffers. */
+/** The same limit for a terminal. Linux allocates its buffers in this unit. */
 const TERMINAL_BYTES = 256;
-/** Linux and macOS have this number. Source: poll.h. */
+/** The value is the same on Linux and macOS. Source: poll.h. */
 const POLLOUT = 4;
 /** The longest pause before a stream tries a stalled reader again. */
 const RETRY_MS_MAX = 50;
@@ -41,7 +41,7 @@ function replaceStream(fd, run) {
     const forLog = run === "long" ? reopen(fd) : undefined;
     if (forLog !== undefined) value.tryWrite = (bytes) => writeSync(forLog, bytes);
   }
-  // A tool lends this descriptor to the programs that it runs.
+  // A tool passes this descriptor to its child processes.
   value.fd = fd;
   if (isTerminal) value.isTTY = true;
   Object.defineProperty(process, name, { value });

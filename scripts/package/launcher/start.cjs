@@ -1,5 +1,5 @@
 // Runs a command of the package. Before that it sets V8's flags, replaces the standard streams,
-// and looks for the code that V8 made of the command at an earlier start.
+// and loads the command's code cache.
 const { readFileSync, writeSync } = require("node:fs");
 const { createRequire, Module } = require("node:module");
 const { dirname, join } = require("node:path");
@@ -7,7 +7,7 @@ const { compile } = require("./code-cache.cjs");
 const { replaceStream } = require("./standard-streams.cjs");
 const { scheduleFlags, takeBackHeapFlags } = require("./v8-flags.cjs");
 
-/** @typedef {"long" | "short"} Run a server's, or one whose end tells what code it takes */
+/** @typedef {"long" | "short"} Run "long" for a server, "short" for a command-line tool */
 
 /**
  * @param {string} name a file in commands/, whose name changes with its content
@@ -19,12 +19,12 @@ exports.start = (name, run) => {
   for (const fd of [1, 2]) replaceStream(fd, run);
   const file = join(__dirname, "commands", name);
   const parameters = "exports, require, module, __filename, __dirname, importModule";
-  // On the first line, so that the numbers of lines in errors and logs stay right.
+  // The wrapper adds no line at the top, so that line numbers in errors and logs stay right.
   const code = wrapped(`(function (${parameters}) {`, readBundle(file), "\n})");
-  const { script, isKept } = compile(code, file, run);
-  // After the code is kept: the next start would refuse code that was kept under other flags.
-  scheduleFlags(run, isKept);
-  // Known to Node as if it had loaded it: other files of the bundle require it.
+  const { script, isCached } = compile(code, file, run);
+  // The flags change only once the cache is written, since V8 rejects one made under other flags.
+  scheduleFlags(run, isCached);
+  // Other files of the bundle require this one, so it is entered in Node's module cache.
   const module = new Module(file);
   module.filename = file;
   require.cache[file] = module;
@@ -40,7 +40,7 @@ exports.start = (name, run) => {
   module.loaded = true;
 };
 
-/** The kernel drops a signal that process 1, as that of a container, does not handle. */
+/** In a container the command may be process 1, which gets only the signals that it handles. */
 function endAtSignals() {
   for (const [signal, number] of Object.entries({ SIGINT: 2, SIGTERM: 15 })) {
     process.on(signal, () => {
@@ -50,7 +50,7 @@ function endAtSignals() {
 }
 
 /**
- * The file is in ASCII. Joined as bytes, it becomes one string of a byte a letter, and no second one.
+ * Joins the parts as bytes, so that the source is held once, as a one-byte string. The file is ASCII.
  * @param {string} head
  * @param {Buffer} source
  * @param {string} tail
@@ -69,7 +69,7 @@ function readBundle(file) {
 }
 
 /**
- * Libraries with native parts throw where they are loaded when theirs is not there.
+ * Exits with one line of advice if the error comes from loading a library, and otherwise rethrows it.
  * @param {Error} error
  */
 function refuseWithout(error) {

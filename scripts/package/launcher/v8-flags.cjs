@@ -1,30 +1,30 @@
-// The flags of V8 that a command sets while it runs, since they would slow its start down.
+// The V8 flags that a server sets only once it runs, since they would slow down its start.
 
-/** By then a server has compiled what a start needs; a signal that ends it leaves no later moment. */
-const KEEP_AFTER_MS = 2_000;
-/** By then an engine's threads have usually started; under changed flags that takes twice as long. */
+/** When a server writes its code cache. It can't wait for its exit, since a signal may kill it. */
+const CACHE_AFTER_MS = 2_000;
+/** An engine's threads have usually started by then. With changed flags they take twice as long. */
 const THREADS_UP_MS = 700;
-/** V8 prints an error for a flag that it lacks, as that of a later Node may. */
+/** A later Node may lack these flags, and V8 prints an error for an unknown one. */
 const HAS_MAGLEV_FLAGS = process.versions.node.startsWith("26.");
 
 /**
  * @param {import("./start.cjs").Run} run
- * @param {boolean} isKept whether an earlier start has kept the command's code
+ * @param {boolean} isCached whether the command was compiled from its code cache
  */
-function scheduleFlags(run, isKept) {
+function scheduleFlags(run, isCached) {
   if (run === "short") return;
-  // As early as possible, since the clients that return to a server are a burst too.
-  setTimeout(allocateAllYoung, isKept ? THREADS_UP_MS : KEEP_AFTER_MS).unref();
-  // A member says when it serves: its threads have started, and the first requests are about to come.
-  if (isKept) process.once("kvorum:serving", optimizeEarly);
-  else setTimeout(optimizeEarly, KEEP_AFTER_MS).unref();
+  // This comes as early as possible, since reconnecting clients are a burst too.
+  setTimeout(allocateAllYoung, isCached ? THREADS_UP_MS : CACHE_AFTER_MS).unref();
+  // A member emits this event when its threads have started, just before the first requests.
+  if (isCached) process.once("kvorum:serving", optimizeEarly);
+  else setTimeout(optimizeEarly, CACHE_AFTER_MS).unref();
   process.once("kvorum:serving", () => freeCompilerMemory("at once"));
-  setTimeout(freeCompilerMemory, KEEP_AFTER_MS, "at once").unref();
+  setTimeout(freeCompilerMemory, CACHE_AFTER_MS, "at once").unref();
 }
 
 /**
- * The event loop's heap has its sizes by now. While the flags stand, they would override the smaller
- * ones of each thread, and V8 would refuse the compiled code that Node brings for its own modules.
+ * Resets the heap flags, which the main thread has applied by now. Otherwise they would override the
+ * smaller limits of each worker, and V8 would reject the code cache of Node's built-in modules.
  */
 function takeBackHeapFlags() {
   for (const argument of process.execArgv) {
@@ -60,7 +60,7 @@ function optimizeEarly() {
  * By default Maglev frees the memory of its finished jobs only when no other job waits. A member's
  * first load queues hundreds, which then held 40 to 60 MiB, and the C library kept that afterwards.
  * Source: MaglevConcurrentDispatcher in V8.
- * @param {"at once" | "when idle"} when the latter is V8's default
+ * @param {"at once" | "when idle"} when "when idle" is V8's default
  */
 function freeCompilerMemory(when) {
   if (!HAS_MAGLEV_FLAGS) return;
@@ -68,4 +68,4 @@ function freeCompilerMemory(when) {
   require("node:v8").setFlagsFromString(`${prefix}maglev-destroy-on-background`);
 }
 
-module.exports = { freeCompilerMemory, KEEP_AFTER_MS, scheduleFlags, takeBackHeapFlags };
+module.exports = { freeCompilerMemory, CACHE_AFTER_MS, scheduleFlags, takeBackHeapFlags };
