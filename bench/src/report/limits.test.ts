@@ -29,3 +29,10 @@ it("relates the disk to what was put, and plots the store with its compactions",
   expect(html).toMatch(/lmdb: size on disk<\/figcaption><svg[^>]*><rect class="band"/);
   expect(html).toMatch(/lmdb: engine lag<\/figcaption><p class="dim">Not reported/);
 });
+
+it("gives the figure behind a limit that has no column", () => {
+  const timeSpent = { seconds: 2, getQueueShare: 0.9 };
+  const limit = { limitedBy: "engine", limitDetail: "prefetches", timeSpent } as const;
+  const runs = REPORTS.compare.runs.map((run) => ({ ...run, ...limit }));
+  expect(renderText({ ...REPORTS.compare, runs }, undefined)).toContain("engine: prefetches 90 %");
+});

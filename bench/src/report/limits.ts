@@ -11,7 +11,7 @@ export const LIMITS_LEGEND =
 
 type Column = readonly [head: string, cell: (time: TimeSpent) => string];
 
-const SCREEN_COLUMNS: readonly Column[] = [
+const COLUMNS: readonly Column[] = [
   ["cores", ({ cores }) => cores?.toFixed(1) ?? "-"],
   ["loop", ({ eventLoop }) => thread(eventLoop)],
   ["WAL", ({ walSyncs }) => formatPercent(walSyncs?.share)],
@@ -22,32 +22,39 @@ const SCREEN_COLUMNS: readonly Column[] = [
   ["generator", ({ generator }) => thread(generator)],
 ];
 
-const PAGE_COLUMNS: readonly Column[] = [
-  ...SCREEN_COLUMNS,
+/** The figures behind the limits for which the line has no column. */
+const EVIDENCE: Readonly<Record<string, Column[1]>> = {
+  late: ({ eventLoopDelayMs = Number.NaN }) => formatLatency(1000 * eventLoopDelayMs),
+  prefetches: ({ getQueueShare }) => formatPercent(getQueueShare),
+};
+
+const FURTHER_COLUMNS: readonly Column[] = [
   ["WAL syncs", ({ walSyncs }) => operations(walSyncs)],
   ["engine commits", ({ commits }) => operations(commits)],
-  ["loop delay", ({ eventLoopDelayMs = Number.NaN }) => formatLatency(1000 * eventLoopDelayMs)],
-  ["latency in the queue of gets", ({ getQueueShare }) => formatPercent(getQueueShare)],
+  ["event loop delay", EVIDENCE.late!],
+  ["latency in the queue of gets", EVIDENCE.prefetches!],
   ["member", ({ member }) => member ?? "-"],
 ];
 
 /** For a terminal: under each workload a line for each server. Empty for a report without limits. */
 export function limitsOnScreen(report: Comparison, width: number | undefined): string[] {
   const rows = report.workloads.flatMap(({ name }) => {
-    const lines = rowsOf(summariesOf(report, name), SCREEN_COLUMNS);
+    const lines = rowsOf(summariesOf(report, name), COLUMNS);
     return lines.length === 0 ? [] : [[name], ...lines.map(([a, ...b]) => [`  ${a}`, ...b])];
   });
   if (rows.length === 0) return [];
-  const table = tableLines([["", ...headsOf(SCREEN_COLUMNS)], ...rows], width);
+  const table = tableLines([["", ...headsOf(COLUMNS)], ...rows], width);
   return [[...table, wrap(LIMITS_LEGEND, { width }), ""].join("\n")];
 }
 
-/** A head and a row for each server, with all figures; undefined if no run has a limit. */
-export function limitsTable(summaries: readonly Summary[]): string[][] | undefined {
+/** For the page: the terminal's lines, and further figures. Empty if no run has a limit. */
+export function limitsTables(summaries: readonly Summary[]): string[][][] {
   const times = summaries.flatMap((summary) => limitingRun(summary)?.timeSpent ?? []);
-  const columns = PAGE_COLUMNS.filter(([, cell]) => times.some((time) => cell(time) !== "-"));
-  const rows = rowsOf(summaries, columns);
-  return rows.length === 0 ? undefined : [["server", ...headsOf(columns)], ...rows];
+  if (times.length === 0) return [];
+  return [COLUMNS, FURTHER_COLUMNS].map((all) => {
+    const columns = all.filter(([, cell]) => times.some((time) => cell(time) !== "-"));
+    return [["server", ...headsOf(columns)], ...rowsOf(summaries, columns)];
+  });
 }
 
 /** A run with the limit that most rounds had, if possible the typical one. */
@@ -72,7 +79,8 @@ function rowsOf(summaries: readonly Summary[], columns: readonly Column[]): stri
     const run = limitingRun(summary);
     if (run === undefined) return [];
     const [alike, all] = [roundsLike(run, summary.runs), summary.runs.length];
-    const detail = run.limitDetail === undefined ? "" : `: ${run.limitDetail}`;
+    const words = [run.limitDetail, EVIDENCE[run.limitDetail ?? ""]?.(run.timeSpent!)];
+    const detail = run.limitDetail === undefined ? "" : `: ${words.join(" ").trim()}`;
     const limit = `${run.limitedBy}${detail}${alike < all ? ` ${alike}/${all}` : ""}`;
     return [[shortName(summary.target), limit, ...columns.map(([, cell]) => cell(run.timeSpent!))]];
   });

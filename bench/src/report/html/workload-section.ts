@@ -1,6 +1,6 @@
 import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.ts";
 import { escapeHtml, formatFinding, formatRate } from "../format.ts";
-import { LIMITS_LEGEND, limitsTable } from "../limits.ts";
+import { LIMITS_LEGEND, limitsTables } from "../limits.ts";
 import * as q from "../quantities.ts";
 import { type Summary, shown, summariesOf } from "../summary.ts";
 import { allFigures } from "../table.ts";
@@ -58,10 +58,10 @@ function barText(summary: Summary): string {
 }
 
 function limits(summaries: readonly Summary[]): string {
-  const rows = limitsTable(summaries);
-  if (rows === undefined) return "";
-  const legend = `<summary>How to read this</summary><p>${escapeHtml(LIMITS_LEGEND)}</p>`;
-  return `${plainTable(rows)}<details>${legend}</details>`;
+  const [lines, further] = limitsTables(summaries).map((rows) => plainTable(rows));
+  if (lines === undefined) return "";
+  const legend = `<summary>Where the time went</summary><p>${escapeHtml(LIMITS_LEGEND)}</p>`;
+  return `${lines}<details>${legend}${further}</details>`;
 }
 
 function details(summaries: readonly Summary[]): string {
