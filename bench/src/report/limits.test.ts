@@ -10,7 +10,11 @@ const explained = (run: RunRecord): RunRecord => ({
   timeSpent: { seconds: 2, getShare: 0.71, eventLoop: { running: 0.9, starved: 0.05 } },
   putBytes: 1e6,
   storeGrowthBytes: 2.5e6,
-  store: [0, 1000, 2000].map((atMs) => ({ atMs, sizeBytes: 1e6, isCompacting: atMs === 1000 })),
+  store: [0, 1000, 2000, 3000].map((atMs) => ({
+    atMs,
+    sizeBytes: 1e6,
+    isCompacting: atMs === 1000,
+  })),
 });
 const withLimits = (report: Comparison) => ({ ...report, runs: report.runs.map(explained) });
 

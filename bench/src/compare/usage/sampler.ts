@@ -8,6 +8,8 @@ export interface Sample<Value> {
 }
 
 export const SAMPLES_MAX = 600;
+/** No longer than a turn, or the ticks could all fall into the turns of other servers. */
+const TICK_MS = 100;
 
 /**
  * Looks at a server again and again during its turns, until it is stopped. When it has too many
@@ -17,11 +19,9 @@ export class Sampler<Value> {
   readonly #look: () => Value | Promise<Value>;
   readonly #meter: Pick<TurnMeter, "elapsedMs" | "isPaused">;
   readonly #startMs: number;
-  readonly #timer;
+  readonly #timer = nodeClock.every(TICK_MS, () => void this.#tick());
   #samples: Sample<Value>[];
-  /** A look is taken at every so many ticks of the timer. */
-  #stride = 1;
-  #ticks = 0;
+  #intervalMs: number;
   #isLooking = false;
 
   constructor(
@@ -32,7 +32,7 @@ export class Sampler<Value> {
     this.#meter = options.meter;
     this.#startMs = options.meter.elapsedMs;
     this.#samples = [{ atMs: 0, value: options.first }];
-    this.#timer = nodeClock.every(options.intervalMs, () => void this.#tick());
+    this.#intervalMs = options.intervalMs;
   }
 
   /** @param last gives a run that was shorter than the interval a second sample */
@@ -43,7 +43,8 @@ export class Sampler<Value> {
   }
 
   async #tick(): Promise<void> {
-    if (this.#isLooking || this.#meter.isPaused || ++this.#ticks % this.#stride !== 0) return;
+    const sinceMs = this.#meter.elapsedMs - this.#startMs - this.#samples.at(-1)!.atMs;
+    if (this.#isLooking || this.#meter.isPaused || sinceMs < this.#intervalMs - TICK_MS / 2) return;
     this.#isLooking = true;
     this.#note(await this.#look());
     this.#isLooking = false;
@@ -53,6 +54,6 @@ export class Sampler<Value> {
     this.#samples.push({ atMs: this.#meter.elapsedMs - this.#startMs, value });
     if (this.#samples.length <= SAMPLES_MAX) return;
     this.#samples = this.#samples.filter((_, i) => i % 2 === 0);
-    this.#stride *= 2;
+    this.#intervalMs *= 2;
   }
 }

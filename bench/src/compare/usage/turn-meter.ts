@@ -28,7 +28,8 @@ export class TurnMeter {
   #turnStart: Reading | undefined = now();
 
   get elapsedMs(): number {
-    return this.read().elapsedMs;
+    const start = this.#turnStart;
+    return this.#before.elapsedMs + (start ? nodeClock.nowMs() - start.elapsedMs : 0);
   }
 
   get isPaused(): boolean {

@@ -17,11 +17,9 @@ export const USAGE_INTERVAL_MS = 500;
 export function usagePoints(samples: readonly Sample<ProcessUsage>[]): UsagePoint[] {
   const points: UsagePoint[] = [];
   let before: { readonly atMs: number; readonly cpuSeconds: number } | undefined;
-  for (const [i, { atMs, value }] of samples.entries()) {
+  for (const { atMs, value } of samples) {
     const { cpuSeconds, rssBytes } = value;
     if (cpuSeconds === undefined || rssBytes === undefined) continue;
-    // Between turns, two samples can be too close together for the clock of the CPU time.
-    if (i > 1 && before !== undefined && atMs - before.atMs < USAGE_INTERVAL_MS / 2) continue;
     // A restarted server begins at zero.
     if (before !== undefined && cpuSeconds >= before.cpuSeconds) {
       const processors = ((cpuSeconds - before.cpuSeconds) * 1000) / (atMs - before.atMs);

@@ -13,6 +13,8 @@ import { compact } from "./words.ts";
 export const CURVE_SAMPLES_MIN = 100;
 /** Server usage is sampled twice a second; fewer points than this show no trend. */
 const USAGE_POINTS_MIN = 8;
+/** The store is sampled once a second at most. */
+const STORE_POINTS_MIN = 4;
 /** More points than this are drawn in groups, or a line turns into an area. */
 const POINTS_MAX = 100;
 const SMALL_HEIGHT = 190;
@@ -159,7 +161,7 @@ function disturbedPlots(report: Comparison, summaries: readonly Summary[]): stri
 /** For each target the store's size, the engine's lag and the p99, with its compactions as bands. */
 function storePlots(report: Comparison, summaries: readonly Summary[]): string {
   const shown = summaries.flatMap(({ target, typical: { store = [], result } }) => {
-    if (store.length < 2) return [];
+    if (store.length < STORE_POINTS_MIN) return [];
     const line = (of: (point: StorePoint) => number | undefined) => {
       const known = store.filter((point) => of(point) !== undefined);
       return lineOf(
