@@ -54,6 +54,7 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
     targets,
     settings: await interleaved([{ members, rows: spread }], footprint),
     snapshotPath: path,
+    isSnapshotPublic: flags.snapshot === undefined,
     watchesMemory: true,
     // After a wrong response the bench no longer knows what the server should hold.
     dropsFailed: true,

@@ -1,6 +1,7 @@
 import type { LoadOptions } from "../load/load-options.ts";
 import type { Dataset } from "../workloads/kv/dataset.ts";
 import type { Comparison, FailedRun, RunRecord } from "./run-record.ts";
+import type { Sockets } from "./servers/addresses.ts";
 import type { Identity } from "./servers/identity.ts";
 import type { Target } from "./servers/target.ts";
 import type { Setting } from "./settings.ts";
@@ -19,6 +20,8 @@ export interface ComparisonOptions {
   readonly data?: (() => Dataset) | undefined;
   /** The user's snapshot, from which every store is restored. */
   readonly snapshotPath?: string | undefined;
+  /** The snapshot is the recording, which other users of the machine may read. */
+  readonly isSnapshotPublic?: boolean;
   /** Records the peak of anonymous memory in each run. */
   readonly watchesMemory?: boolean;
   /** A server that has failed once is not measured again. */
@@ -48,6 +51,8 @@ export interface Session {
   readonly options: ComparisonOptions;
   readonly directory: string;
   readonly identity: Identity | undefined;
+  /** Set where only these can keep other users from the servers' data. */
+  readonly sockets: Sockets | undefined;
   readonly runs: RunRecord[];
   readonly failures: FailedRun[];
   /** How servers were started, by the target's name. */

@@ -1,9 +1,10 @@
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeClock, thisBuild } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
 import type { YieldTurn } from "../load/sliced-load.ts";
+import { scratchDirectory } from "../scratch-directory.ts";
 import { writePrivateCopy } from "../snapshot/private-copy.ts";
 import { FILL, prime } from "../workloads/kv/fill.ts";
 import type { ComparisonOptions, Session } from "./comparison-session.ts";
@@ -11,6 +12,7 @@ import { describeMachine, describeOptions, describeTargets, redacted } from "./d
 import { measureRun, type RunOptions } from "./measure-run.ts";
 import { byCurve, recordsOf, reportedRows } from "./run-parts.ts";
 import type { Comparison, RunRecord } from "./run-record.ts";
+import { privateSockets } from "./servers/addresses.ts";
 import { type Host, type HostOptions, startHost, stopHost } from "./servers/host.ts";
 import { makeIdentity } from "./servers/identity.ts";
 import type { Snapshot } from "./servers/server-process.ts";
@@ -145,51 +147,47 @@ export async function inSession(
   steps: number,
   work: (session: Session) => Promise<void>,
 ): Promise<Comparison> {
-  const directory = mkdtempSync(join(options.scratchDir ?? tmpdir(), "kvorum-bench-"));
-  // A server that was just killed may still create a file.
-  const remove = (): void => rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
-  // A run that is interrupted leaves nothing behind either; the servers have been ended by then.
-  process.once("exit", remove);
+  using scratch = scratchDirectory(options.scratchDir ?? tmpdir());
+  const directory = scratch.path;
+  // With TLS the servers demand a certificate, whose key is in that directory.
+  const isPrivate = options.snapshotPath !== undefined && !options.isSnapshotPublic;
+  using sockets = isPrivate && !options.isSecure ? privateSockets() : undefined;
   const startedAt = new Date(nodeClock.wallMs()).toISOString();
   const startMs = nodeClock.nowMs();
   const { commit } = thisBuild();
   let done = 0;
-  try {
-    const session: Session = {
-      options,
-      directory,
-      runs: [],
-      failures: [],
-      commandLines: new Map(),
-      identity: options.isSecure && !options.isRunning ? await makeIdentity(directory) : undefined,
-      step: (what) => options.onStep(what, done++, steps),
-      soFar: async () => ({
-        kind: options.kind,
-        command: redacted(options, options.command),
-        commit,
-        variables: options.isRunning ? undefined : settingVariables(),
-        startedAt,
-        machine: describeMachine(),
-        options: { ...describeOptions(options), tookSeconds: secondsSince(startMs) },
-        targets: await describeTargets(session),
-        workloads: byCurve(options.settings.flatMap(({ rows }) => rows)).flatMap(reportedRows),
-        runs: session.runs,
-        failures: session.failures.map((run) => ({
-          ...run,
-          reason: redacted(options, run.reason),
-        })),
-      }),
-    };
-    await work(session);
-    if (options.isInterrupted()) {
-      const reason = `interrupted after ${done} of ${steps} steps`;
-      session.failures.push({ workload: "the rest", target: "bench", round: 0, reason });
-    } else options.onStep("done", steps, steps);
-    return await session.soFar();
-  } finally {
-    process.off("exit", remove);
-    remove();
-  }
+  const session: Session = {
+    options,
+    directory,
+    sockets,
+    runs: [],
+    failures: [],
+    commandLines: new Map(),
+    identity: options.isSecure && !options.isRunning ? await makeIdentity(directory) : undefined,
+    step: (what) => options.onStep(what, done++, steps),
+    soFar: async () => ({
+      kind: options.kind,
+      command: redacted(options, options.command),
+      commit,
+      variables: options.isRunning ? undefined : settingVariables(),
+      startedAt,
+      machine: describeMachine(),
+      options: { ...describeOptions(options), tookSeconds: secondsSince(startMs) },
+      targets: await describeTargets(session),
+      workloads: byCurve(options.settings.flatMap(({ rows }) => rows)).flatMap(reportedRows),
+      runs: session.runs,
+      failures: session.failures.map((run) => ({
+        ...run,
+        reason: redacted(options, run.reason),
+      })),
+    }),
+  };
+  await work(session);
+  if (options.isInterrupted()) {
+    const reason = `interrupted after ${done} of ${steps} steps`;
+    session.failures.push({ workload: "the rest", target: "bench", round: 0, reason });
+  } else options.onStep("done", steps, steps);
+  return await session.soFar();
 }
 
 /** Which servers to start, and how. */
@@ -212,7 +210,7 @@ export async function withHosts(
   { targets, round = 0, watchesMemory, startsSuspended, ...ofHost }: HostsOptions,
   work: (hosts: readonly Host[]) => Promise<void>,
 ): Promise<void> {
-  const { identity, options } = session;
+  const { identity, sockets, options } = session;
   const { moreArgs = [], roundTripMs } = options;
   const hosts: Host[] = [];
   const watches = targets.map(() => (watchesMemory ? new MemoryWatch() : undefined));
@@ -231,6 +229,7 @@ export async function withHosts(
           ...ofHost,
           directory,
           identity,
+          sockets,
           moreArgs: [...moreArgs, ...(target.flags ?? [])],
           roundTripMs,
           memory,

@@ -3,8 +3,8 @@ import { onThreadMessage, startThread } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
 
 export interface ProxyPlan {
-  /** Ports of loopback: where each member listens, and what the others dial. */
-  readonly routes: readonly { readonly peerPort: number; readonly proxyPort: number }[];
+  /** Where each member listens, and what the others dial. */
+  readonly routes: readonly { readonly peerAddress: string; readonly proxyAddress: string }[];
   readonly roundTripMs: number;
 }
 

@@ -1,7 +1,7 @@
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
 import { checkServerName, nodeClock } from "@kvorum/base/node";
-import { contextOf, type TlsOptions } from "../wire/transport.ts";
+import { addressOf, contextOf, type TlsOptions } from "../wire/transport.ts";
 
 /** Looks up a sample by its name and labels, as the server writes them; undefined if it has none. */
 export type Metrics = (name: string) => number | undefined;
@@ -33,10 +33,12 @@ export function httpGet(
   };
   // No connection outlives its response.
   const agent = false;
+  const isSocket = "path" in addressOf(address);
+  const [host, socketPath] = isSocket ? ["localhost", address] : [address];
   return new Promise((resolve) => {
     const request =
       tls === undefined
-        ? requestHttp(`http://${address}${path}`, { agent })
+        ? requestHttp(`http://${host}${path}`, { agent, socketPath })
         : requestHttps(`https://${address}${path}`, { ...trust, agent });
     const late = nodeClock.after(takesMs + METRICS_WITHIN_MS, () => request.destroy());
     const parts: Buffer[] = [];

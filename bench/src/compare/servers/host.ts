@@ -7,7 +7,7 @@ import { type Proxies, startProxies } from "../../distance/start-proxies.ts";
 import { ClientConnection } from "../../wire/connection.ts";
 import { RpcClient } from "../../workloads/rpc-client.ts";
 import type { MemoryWatch } from "../usage/memory-watch.ts";
-import { freePorts, whilePortsAreTaken } from "./free-ports.ts";
+import { freeAddresses, type Sockets, whilePortsAreTaken } from "./addresses.ts";
 import type { Identity } from "./identity.ts";
 import {
   type ServerProcess,
@@ -25,6 +25,8 @@ export interface HostOptions {
   /** Added between the members. Default: none. */
   readonly roundTripMs?: number | undefined;
   readonly identity: Identity | undefined;
+  /** Its members and proxies listen on these instead of loopback. */
+  readonly sockets?: Sockets | undefined;
   readonly moreArgs?: readonly string[];
   /** Its members have no cache of records until they are restarted. */
   readonly isUncached?: boolean | undefined;
@@ -64,28 +66,28 @@ export function startHost(target: Target, options: HostOptions): Promise<Host> {
 }
 
 function firstStart(target: Target, options: HostOptions): Omit<StartOptions, "dataDir"> {
-  const { identity, memory, snapshot, moreArgs = [], isUncached } = options;
+  const { identity, sockets, memory, snapshot, moreArgs = [], isUncached } = options;
   const cacheArgs = isUncached ? uncachedArgs(target) : [];
-  return { identity, memory, snapshot, moreArgs: [...moreArgs, ...cacheArgs] };
+  return { identity, sockets, memory, snapshot, moreArgs: [...moreArgs, ...cacheArgs] };
 }
 
 async function startCluster(target: Target, options: HostOptions, dataDir: string): Promise<Host> {
   const { roundTripMs = 0 } = options;
-  const ports = await freePorts(3 * options.members);
+  const addresses = await freeAddresses(3 * options.members, options.sockets);
   const members = Array.from({ length: options.members }, (_, i) => ({
     name: `m${i}`,
-    peerPort: ports[3 * i]!,
-    port: ports[3 * i + 1]!,
-    proxyPort: ports[roundTripMs > 0 ? 3 * i + 2 : 3 * i]!,
+    peerAddress: addresses[3 * i]!,
+    endpoint: addresses[3 * i + 1]!,
+    proxyAddress: addresses[roundTripMs > 0 ? 3 * i + 2 : 3 * i]!,
   }));
   for (const { name } of members) rmSync(`${dataDir}-${name}`, { recursive: true, force: true });
   const proxies =
     roundTripMs > 0 ? await startProxies({ routes: members, roundTripMs }) : undefined;
-  const starts = members.map(({ name, peerPort, proxyPort, port }) => ({
+  const starts = members.map(({ name, peerAddress, proxyAddress, endpoint }) => ({
     ...firstStart(target, options),
-    port,
+    endpoint,
     dataDir: `${dataDir}-${name}`,
-    place: { name, peerPort, proxyPort, members },
+    place: { name, peerAddress, proxyAddress, members },
   }));
   try {
     return { target, options, members: await startMembers(target, starts), proxies };

@@ -1,12 +1,12 @@
 import { KeyObject, webcrypto } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import type { TlsOptions } from "../../wire/transport.ts";
 
 /** How the servers of one comparison prove who they are, and how the load generator checks it. */
 export interface Identity {
-  /** For every server, etcd's flags: certificates towards clients, and towards peers both ways. */
+  /** For every server, etcd's flags: clients and peers alike must show a certificate. */
   readonly serverArgs: readonly string[];
   readonly client: TlsOptions;
 }
@@ -63,11 +63,11 @@ export async function makeIdentity(directory: string): Promise<Identity> {
   ];
   return {
     serverArgs: [
-      ...["--cert-file", cert, "--key-file", key],
+      ...["--cert-file", cert, "--key-file", key, "--trusted-ca-file", ca],
       ...["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", ca],
-      "--peer-client-cert-auth",
+      ...["--client-cert-auth", "--peer-client-cert-auth"],
     ],
-    client: { ca: Buffer.from(authority.toString("pem")) },
+    client: { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) },
   };
 }
 

@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, type SpawnOptions, spawn } from "node:child_process";
 import { nodeClock } from "@kvorum/base/node";
 import { hasRunningThread } from "../usage/process-usage.ts";
 
@@ -21,9 +21,13 @@ process.once("exit", () => {
 export function spawnGroup(
   command: string,
   args: readonly string[],
-  env?: NodeJS.ProcessEnv,
+  options: Pick<SpawnOptions, "env" | "cwd"> = {},
 ): ChildProcess {
-  const child = spawn(command, args, { stdio: ["ignore", "ignore", "pipe"], detached: true, env });
+  const child = spawn(command, args, {
+    ...options,
+    stdio: ["ignore", "ignore", "pipe"],
+    detached: true,
+  });
   if (child.pid === undefined) return child;
   children.add(child);
   const watchdog = spawn("/bin/sh", ["-c", WATCHDOG, String(child.pid)], {

@@ -2,7 +2,7 @@ import { existsSync, rmSync } from "node:fs";
 import { BenchError } from "../../bench-error.ts";
 import type { RestoredServer, ServerControl, StartCost } from "../../workloads/workload.ts";
 import { processUsage } from "../usage/process-usage.ts";
-import { whilePortsAreTaken } from "./free-ports.ts";
+import { whilePortsAreTaken } from "./addresses.ts";
 import { type Host, startMembers } from "./host.ts";
 import { type ServerProcess, startServer } from "./server-process.ts";
 
@@ -12,7 +12,7 @@ import { type ServerProcess, startServer } from "./server-process.ts";
  */
 export function controlOf(host: Host): ServerControl {
   const { dataDir } = host.members[0]!;
-  const { identity, memory, moreArgs = [] } = host.options;
+  const { identity, sockets, memory, moreArgs = [] } = host.options;
   const startAgain = async (): Promise<StartCost> => {
     // From here on the peak is that of the new process.
     memory?.takePeak();
@@ -20,9 +20,10 @@ export function controlOf(host: Host): ServerControl {
       dataDir,
       place,
       identity,
+      sockets,
       memory,
       moreArgs,
-      port: Number(endpoint.slice(endpoint.lastIndexOf(":") + 1)),
+      endpoint,
     }));
     const servers = await whilePortsAreTaken(() => startMembers(host.target, starts));
     host.members.splice(0, servers.length, ...servers);
@@ -42,9 +43,9 @@ export function controlOf(host: Host): ServerControl {
 }
 
 async function startEmpty(host: Host, dataDir: string): Promise<StartCost> {
-  const { identity, moreArgs = [] } = host.options;
+  const { identity, sockets, moreArgs = [] } = host.options;
   const server = await whilePortsAreTaken(() =>
-    startServer(host.target, { dataDir, identity, moreArgs }),
+    startServer(host.target, { dataDir, identity, sockets, moreArgs }),
   );
   const cost = startCostOf(server);
   await server.stop();
@@ -64,10 +65,10 @@ async function restore(host: Host, file: string, dataDir: string): Promise<Resto
   if (!existsSync(utility.command)) {
     throw new BenchError("SERVER", `${utility.command}, which restores snapshots, is not there`);
   }
-  const { identity, moreArgs = [] } = host.options;
+  const { identity, sockets, moreArgs = [] } = host.options;
   const server = await whilePortsAreTaken(() => {
     rmSync(dataDir, { recursive: true, force: true });
-    return startServer(host.target, { dataDir, identity, moreArgs, snapshot: { file } });
+    return startServer(host.target, { dataDir, identity, sockets, moreArgs, snapshot: { file } });
   });
   return {
     endpoint: server.endpoint,

@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "./free-ports.ts";
+import { freeAddresses } from "./addresses.ts";
 import { startMembers } from "./host.ts";
 import { startServer } from "./server-process.ts";
 import { kvorumTarget } from "./target.ts";
@@ -28,19 +28,21 @@ it("does not take another server on its port for the one that it started", async
   const [target, directory] = [await kvorumTarget("memory"), scratch()];
   const other = await startServer(target, { dataDir: join(directory, "other") });
   onTestFinished(() => other.stop());
-  const port = Number(other.endpoint.split(":")[1]);
-  await expect(startServer(target, { dataDir: join(directory, "own"), port })).rejects.toThrow(
-    TAKEN,
-  );
+  await expect(
+    startServer(target, { dataDir: join(directory, "own"), endpoint: other.endpoint }),
+  ).rejects.toThrow(TAKEN);
 });
 
 it("ends a cluster's start when a member's port is taken by a program that never responds", async () => {
   const [target, directory, taken] = [await kvorumTarget("memory"), scratch(), await silentPort()];
-  const members = (await freePorts(2)).map((peerPort, i) => ({ name: `m${i}`, peerPort }));
+  const members = (await freeAddresses(2)).map((peerAddress, i) => ({
+    name: `m${i}`,
+    peerAddress,
+  }));
   const starts = members.map((member, i) => ({
     dataDir: join(directory, member.name),
     place: { ...member, members },
-    ...(i === 1 && { port: taken }),
+    ...(i === 1 && { endpoint: `127.0.0.1:${taken}` }),
   }));
   await expect(startMembers(target, starts)).rejects.toThrow(TAKEN);
 });

@@ -1,11 +1,12 @@
 import type { ChildProcess } from "node:child_process";
 import { statSync } from "node:fs";
+import { basename, resolve } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../../bench-error.ts";
 import { ClientConnection } from "../../wire/connection.ts";
 import { RpcClient } from "../../workloads/rpc-client.ts";
 import type { MemoryWatch } from "../usage/memory-watch.ts";
-import { freePorts } from "./free-ports.ts";
+import { freeAddresses, type Sockets } from "./addresses.ts";
 import type { Identity } from "./identity.ts";
 import { signalGroup, spawnGroup, suspendGroup } from "./process-group.ts";
 import { withoutPlaces } from "./server-settings.ts";
@@ -19,9 +20,9 @@ const STOP_WITHIN_MS = 120_000;
 const RESTORED_BYTES_PER_SECOND_MIN = 5e6;
 const LOG_CHARS_KEPT = 20_000;
 
-/** A server as a process of its own on loopback ports, on one data directory. */
+/** A server as a process of its own, on one data directory. */
 export interface ServerProcess {
-  /** "127.0.0.1:port". */
+  /** "127.0.0.1:port", or the path of a Unix socket. */
   readonly endpoint: string;
   readonly dataDir: string;
   readonly pid: number;
@@ -43,7 +44,9 @@ export interface ServerProcess {
 export interface StartOptions {
   readonly dataDir: string;
   /** For clients; a free one unless given. */
-  readonly port?: number;
+  readonly endpoint?: string;
+  /** It listens on these instead of loopback. Only for plain text. */
+  readonly sockets?: Sockets | undefined;
   /** What the server shows to its clients and peers; undefined is plain text. */
   readonly identity?: Identity | undefined;
   /** Behind the arguments that every server gets. */
@@ -66,9 +69,9 @@ export interface Snapshot {
 
 interface Peer {
   readonly name: string;
-  readonly peerPort: number;
-  /** What the others dial, if not `peerPort`. */
-  readonly proxyPort?: number;
+  readonly peerAddress: string;
+  /** What the others dial, if not `peerAddress`. */
+  readonly proxyAddress?: string;
 }
 
 export interface Place extends Peer {
@@ -80,13 +83,25 @@ export interface Place extends Peer {
  * @throws BenchError "SERVER" when it doesn't serve in time
  */
 export async function startServer(target: Target, options: StartOptions): Promise<ServerProcess> {
-  const port = options.port ?? (await freePorts(1))[0]!;
-  const place = options.place ?? (await placeAlone());
+  const { sockets } = options;
+  const endpoint = options.endpoint ?? (await freeAddresses(1, sockets))[0]!;
+  const place = options.place ?? (await placeAlone(sockets));
+  const urlOf = urlsFor(target, options);
   const { snapshot } = options;
-  const restoreMs = snapshot === undefined ? 0 : await restore(target, snapshot, place, options);
-  const args = [...target.args, ...serverArgs(port, place, options), ...(options.moreArgs ?? [])];
+  const ownArgs = memberArgs(place, options.dataDir, urlOf);
+  const restoreMs = snapshot === undefined ? 0 : await restore(target, snapshot, ownArgs);
+  const args = [
+    ...target.args,
+    ...ownArgs,
+    ...["--listen-client-urls", urlOf(endpoint), "--advertise-client-urls", urlOf(endpoint)],
+    ...["--listen-peer-urls", urlOf(place.peerAddress), "--log-level", "error"],
+    ...(options.identity?.serverArgs ?? []),
+    ...(options.moreArgs ?? []),
+  ];
   const startMs = nodeClock.nowMs();
-  const child = spawnGroup(target.command, args, withoutPlaces(target.env ?? process.env));
+  const env = withoutPlaces(target.env ?? process.env);
+  const cwd = target.backend === undefined ? sockets?.path : undefined;
+  const child = spawnGroup(target.command, args, { env, cwd });
   if (child.pid !== undefined) options.memory?.add(child.pid);
   const log = keepLog(child);
   const exited = new Promise<void>((resolve) => child.once("close", () => resolve()));
@@ -96,7 +111,6 @@ export async function startServer(target: Target, options: StartOptions): Promis
   });
   const failure = (what: string): BenchError =>
     new BenchError("SERVER", `${target.name} ${what}\n${log()}`.trimEnd());
-  const endpoint = `127.0.0.1:${port}`;
   // The kill also ends a connection that the kernel has accepted but the server never serves.
   const late = nodeClock.after(READY_WITHIN_MS, () => signalGroup(child, "SIGKILL"));
   // A member without a quorum does not respond at all, so this can't wait for the next poll.
@@ -104,7 +118,8 @@ export async function startServer(target: Target, options: StartOptions): Promis
   if (options.signal?.aborted) signalGroup(child, "SIGKILL");
   // Another program may have taken the port, and may never respond.
   const ended = exited.then(() => false);
-  while (!(await Promise.race([responds(endpoint, place, options), ended]))) {
+  const own = { endpoint, peerUrl: urlOf(place.proxyAddress ?? place.peerAddress) };
+  while (!(await Promise.race([responds(own, options.identity), ended]))) {
     if (hasEnded) {
       const isLate = nodeClock.nowMs() - startMs > READY_WITHIN_MS;
       late.clear();
@@ -142,12 +157,11 @@ export async function startServer(target: Target, options: StartOptions): Promis
 
 const POLL_MS = 5;
 
-/** Makes the data directory of the member at `place`; returns the milliseconds that it took. */
+/** Makes the data directory of a member; returns the milliseconds that it took. */
 async function restore(
   { name, utility, restoreArgs }: Target,
   { file, isBare }: Snapshot,
-  place: Place,
-  { dataDir, identity }: StartOptions,
+  ownArgs: readonly string[],
 ): Promise<number> {
   const startMs = nodeClock.nowMs();
   const args = [
@@ -157,7 +171,7 @@ async function restore(
     file,
     ...restoreArgs,
     ...(isBare ? ["--skip-hash-check"] : []),
-    ...memberArgs(place, { dataDir, identity }),
+    ...ownArgs,
   ];
   const child = spawnGroup(utility.command, args);
   const log = keepLog(child);
@@ -172,52 +186,42 @@ async function restore(
   return nodeClock.nowMs() - startMs;
 }
 
-/** The URL of a server's client or peer port. */
-function urlOf(port: number, identity: Identity | undefined): string {
-  return `${identity === undefined ? "http" : "https"}://127.0.0.1:${port}`;
+type UrlOf = (address: string) => string;
+
+/** etcd dials a peer's socket only by a name in its working directory, where it is then started. */
+function urlsFor({ backend }: Target, { sockets, identity }: StartOptions): UrlOf {
+  if (sockets === undefined) return (address) => `${identity ? "https" : "http"}://${address}`;
+  return (path) => `unix://${backend === undefined ? basename(path) : path}`;
 }
 
-async function placeAlone(): Promise<Place> {
-  const [peerPort] = await freePorts(1);
-  const self = { name: "default", peerPort: peerPort! };
+async function placeAlone(sockets: Sockets | undefined): Promise<Place> {
+  const [peerAddress] = await freeAddresses(1, sockets);
+  const self = { name: "default", peerAddress: peerAddress! };
   return { ...self, members: [self] };
 }
 
-/** Data directory, addresses, certificates: what every server is told alike. */
-function serverArgs(port: number, place: Place, options: StartOptions): string[] {
-  const { identity } = options;
-  const url = (number: number): string => urlOf(number, identity);
-  return [
-    ...memberArgs(place, options),
-    ...["--listen-client-urls", url(port), "--advertise-client-urls", url(port)],
-    ...["--listen-peer-urls", url(place.peerPort), "--log-level", "error"],
-    ...(identity?.serverArgs ?? []),
-  ];
-}
-
 /** Who a member is; a restore takes the same flags as a server. */
-function memberArgs(place: Place, { dataDir, identity }: StartOptions): string[] {
-  const cluster = place.members.map((member) => `${member.name}=${peerUrlOf(member, identity)}`);
+function memberArgs(place: Place, dataDir: string, urlOf: UrlOf): string[] {
+  const peerUrlOf = (peer: Peer): string => urlOf(peer.proxyAddress ?? peer.peerAddress);
+  const cluster = place.members.map((member) => `${member.name}=${peerUrlOf(member)}`);
   return [
-    ...["--name", place.name, "--data-dir", dataDir, "--initial-cluster", cluster.join(",")],
-    ...["--initial-advertise-peer-urls", peerUrlOf(place, identity)],
+    ...["--name", place.name, "--data-dir", resolve(dataDir)],
+    ...["--initial-cluster", cluster.join(","), "--initial-advertise-peer-urls", peerUrlOf(place)],
   ];
-}
-
-function peerUrlOf({ proxyPort, peerPort }: Peer, identity: Identity | undefined): string {
-  return urlOf(proxyPort ?? peerPort, identity);
 }
 
 /** Whether a read is served, and by this server rather than by one that has taken its port. */
-async function responds(endpoint: string, place: Place, options: StartOptions): Promise<boolean> {
-  const { identity } = options;
+async function responds(
+  { endpoint, peerUrl }: { readonly endpoint: string; readonly peerUrl: string },
+  identity: Identity | undefined,
+): Promise<boolean> {
   const tls = identity?.client;
   let connection: ClientConnection | undefined;
   try {
     connection = await ClientConnection.connect({ endpoint, tls, nowMs: nodeClock.nowMs });
     const client = new RpcClient(connection);
     await client.range({ key: Buffer.from("k") });
-    return (await client.peerUrls()).includes(peerUrlOf(place, identity));
+    return (await client.peerUrls()).includes(peerUrl);
   } catch (error) {
     if (error instanceof BenchError) return false;
     throw error;

@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { accessSync, constants } from "node:fs";
-import { delimiter, dirname, join } from "node:path";
+import { delimiter, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { isEngineName, loadEngine, redactorOf, shownBackend } from "@kvorum/backends";
@@ -121,7 +121,8 @@ export function uncachedArgs({ backend }: Target): readonly string[] {
 function etcdTarget(path: string): Target {
   return {
     name: "etcd",
-    command: path,
+    // It may be started in another directory.
+    command: resolve(path),
     args: [],
     isReference: true,
     isPersistent: true,

@@ -1,13 +1,36 @@
 import { createServer, type Server } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../../bench-error.ts";
+import { scratchDirectory } from "../../scratch-directory.ts";
 
-/** `count` ports of loopback that are free now; all held until the last is chosen, so they differ. */
-export async function freePorts(count: number): Promise<number[]> {
+/**
+ * A directory for Unix sockets, which keeps other users from servers that speak plain text. It is
+ * not in `--scratch-dir`, since a socket's path is part of a URL and has at most 103 bytes.
+ *
+ * Rejected: a login, which costs CPU time in each call and leaves the peer port open; and a network
+ * namespace, which macOS, containers and many distributions don't give to users.
+ */
+export function privateSockets(): Sockets & Disposable {
+  const directory = scratchDirectory(/^\/[\w./-]{0,60}$/.test(tmpdir()) ? tmpdir() : "/tmp");
+  let count = 0;
+  return { ...directory, next: () => join(directory.path, `localhost:${++count}`) };
+}
+
+export interface Sockets {
+  readonly path: string;
+  /** A path that is not in use. Its name has the form "host:port", which etcd's peers demand. */
+  next(): string;
+}
+
+/** `count` different addresses that are free now: of `sockets` if given, else ports of loopback. */
+export async function freeAddresses(count: number, sockets?: Sockets): Promise<string[]> {
+  if (sockets !== undefined) return Array.from({ length: count }, sockets.next);
   const held = await Promise.all(Array.from({ length: count }, hold));
-  const ports = held.map(portOf);
+  const addresses = held.map((server) => `127.0.0.1:${portOf(server)}`);
   await Promise.all(held.map((server) => new Promise((resolve) => server.close(resolve))));
-  return ports;
+  return addresses;
 }
 
 /** On a busy machine another program may take a port between its choice and its use. */
