@@ -2,13 +2,23 @@ import { BenchError } from "../bench-error.ts";
 import { parseMembers, rowAlone } from "../compare/settings.ts";
 import { readChangeLog } from "../replay/change-log.ts";
 import { withRecording } from "../replay/recording.ts";
-import { formatBytes } from "../report/format.ts";
+import { formatBytes, formatWhole } from "../report/format.ts";
+import { planGrowth } from "../snapshot/growth.ts";
 import type { CommandLine } from "./command-line/command-line.ts";
-import { loadOptions, roundsOf, scratchOf, targetsOf } from "./command-line/flag-values.ts";
+import {
+  bytesOf,
+  loadOptions,
+  roundsOf,
+  scratchOf,
+  targetsOf,
+} from "./command-line/flag-values.ts";
 import { measureAndReport } from "./measuring/measure.ts";
 import { checkDisk, memberBytesOf } from "./planning/disk-space.ts";
 import { interleaved } from "./planning/interleaving.ts";
 import { limitArgs, replayPlanner, restorable } from "./planning/own-data.ts";
+
+/** What a record takes beside its key and value: revisions, and the header of a page's entry. */
+const RECORD_BYTES = 50;
 
 /**
  * Replays a snapshot's change log on etcd and each engine; returns the exit code.
@@ -27,6 +37,7 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
   if (another !== undefined) {
     throw new BenchError("USAGE", `--members ${flags.members}: a replay takes one size, 1 or 3`);
   }
+  const sizeBytes = flags.size === undefined ? undefined : bytesOf(flags, "size");
   const targets = restorable(await targetsOf(flags), flags);
   const changeLog = await readChangeLog(path);
   if (changeLog.steps.length === 0) {
@@ -37,30 +48,47 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
         "just before a compaction, or measure on this one's data with compare --snapshot",
     );
   }
-  const { rows, described } = plan(changeLog);
-  const { storeBytes, records, meanStepBytes } = changeLog;
-  const shape = { keyCount: records, keyBytes: 0, valueBytes: meanStepBytes };
+  const ownBytes = changeLog.storeBytes;
+  if (sizeBytes !== undefined && sizeBytes < ownBytes) {
+    throw new BenchError(
+      "USAGE",
+      `--size ${flags.size} is less than the snapshot's ${formatBytes(ownBytes)} of keys and ` +
+        "values: a replay only adds keys, so give a larger size or none",
+    );
+  }
+  const growth = await planGrowth(path, (sizeBytes ?? ownBytes) - ownBytes);
+  if (sizeBytes !== undefined && growth.keys.size === 0) {
+    throw new BenchError("USAGE", `--size ${flags.size}: the snapshot has no key left to copy`);
+  }
+  const { rows, described } = plan(changeLog, growth);
+  const keyCount = changeLog.records + growth.copies;
+  const storeBytes = ownBytes + growth.copiedBytes + RECORD_BYTES * keyCount;
+  const shape = { keyCount, keyBytes: 0, valueBytes: changeLog.meanStepBytes };
   const load = { ...asked, ...shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
-  // The snapshot's private copy takes as much as a store.
-  await checkDisk(directory, storeBytes + members * memberBytesOf(load, storeBytes));
+  // The private copy is a bbolt file, whose pages may be half empty.
+  await checkDisk(directory, 2 * storeBytes + members * memberBytesOf(load, storeBytes));
   const footprint = { directory, servers: targets.length, load, storeBytes };
   // As in a cluster whose API servers each use their own member.
   const spread = rows((workload) => ({ ...rowAlone(workload), side: "all" }));
   const source = flags.snapshot ? "A snapshot" : "The recording of a Kubernetes control plane";
+  const grown =
+    `, grown to ${formatBytes(ownBytes + growth.copiedBytes)} by ` +
+    `${formatWhole(growth.copies)} copies of its keys`;
   return measureAndReport(line, {
     kind: "replay",
     load,
     targets,
     settings: await interleaved([{ members, rows: spread }], footprint),
     snapshotPath: path,
+    growth,
     isSnapshotPublic: flags.snapshot === undefined,
     watchesMemory: true,
     // After a wrong response the bench no longer knows what the server should hold.
     dropsFailed: true,
     moreArgs: limitArgs(changeLog.stepBytesMax),
     described: {
-      data: `${source}, ${formatBytes(storeBytes)} with its history`,
+      data: `${source}, ${formatBytes(ownBytes)} with its history${growth.copies ? grown : ""}`,
       ...described,
       rounds,
       members,

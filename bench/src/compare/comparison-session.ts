@@ -1,4 +1,5 @@
 import type { LoadOptions } from "../load/load-options.ts";
+import type { Growth } from "../snapshot/growth.ts";
 import type { Dataset } from "../workloads/kv/dataset.ts";
 import type { Comparison, FailedRun, RunRecord } from "./run-record.ts";
 import type { Sockets } from "./servers/addresses.ts";
@@ -20,6 +21,8 @@ export interface ComparisonOptions {
   readonly data?: (() => Dataset) | undefined;
   /** The user's snapshot, from which every store is restored. */
   readonly snapshotPath?: string | undefined;
+  /** The copies of its keys that the stores get too. */
+  readonly growth?: Growth;
   /** The snapshot is the recording, which other users of the machine may read. */
   readonly isSnapshotPublic?: boolean;
   /** Records the peak of anonymous memory in each run. */

@@ -35,7 +35,11 @@ export function runComparison(options: ComparisonOptions): Promise<Comparison> {
     let snapshot: Snapshot | undefined;
     if (options.snapshotPath !== undefined) {
       snapshot = { file: join(session.directory, "snapshot.db"), isBare: true };
-      await writePrivateCopy({ from: options.snapshotPath, to: snapshot.file });
+      await writePrivateCopy({
+        from: options.snapshotPath,
+        to: snapshot.file,
+        growth: options.growth,
+      });
     }
     for (let round = 0; round < options.rounds; round++) {
       for (const script of scripts) {

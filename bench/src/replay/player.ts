@@ -38,11 +38,11 @@ interface Run {
  * ended.
  */
 export class Player {
+  readonly store: ExpectedStore;
   readonly #changeLog: ChangeLog;
   readonly #readsPerWrite: number;
   readonly #watched: readonly Range[];
   readonly #leases: LeaseLoad;
-  readonly #store: ExpectedStore;
   #restoredKeys = 0;
   /** The servers' count of events before the replay. */
   #eventsBefore = 0;
@@ -58,7 +58,7 @@ export class Player {
     this.#readsPerWrite = traffic.readsPerWrite;
     this.#watched = watches.ranges;
     this.#leases = new LeaseLoad(traffic.leaseCallsPerWrite);
-    this.#store = new ExpectedStore(changeLog, watches.watchersByName);
+    this.store = new ExpectedStore(changeLog, watches.watchersByName);
   }
 
   /** Grants the change log's leases anew, and compacts the revisions that are not replayed. */
@@ -69,11 +69,11 @@ export class Player {
       context,
       [...leases],
       async (client, lease) => {
-        this.#store.leases.set(lease, await client.grantLease(LEASE_TTL_SECONDS));
+        this.store.leases.set(lease, await client.grantLease(LEASE_TTL_SECONDS));
       },
       async (client) => {
         const { renewed } = this.#leases;
-        for (const lease of this.#store.leases.values()) renewed.push(lease);
+        for (const lease of this.store.leases.values()) renewed.push(lease);
         if (renewed.length === 0) renewed.push(await client.grantLease(LEASE_TTL_SECONDS));
         this.#eventsBefore = await countedEvents(context);
         const { header, count } = await client.range(ALL_KEYS);
@@ -124,21 +124,26 @@ export class Player {
    * events that arrived with the server's own count.
    */
   async check(context: WorkloadContext): Promise<LoadResult> {
-    const keys = [...this.#store.keys.values()];
+    const keys = [...this.store.keys.values()];
     const events = (await countedEvents(context)) - this.#eventsBefore;
     const result = await this.#each(
       context,
       keys,
       (client, key) => read(client, key, key.last),
       async (client) => {
-        const { count } = await client.range(ALL_KEYS);
-        const expected = this.#restoredKeys + this.#store.addedKeys;
-        if (count !== expected) throw wrong(`the store holds ${count} keys, not ${expected}`);
+        await this.checkCount(client);
         if (Number.isNaN(events) || events === this.#events) return;
         throw wrong(`the server counts ${events} events, but ${this.#events} arrived`);
       },
     );
     return { ...result, figures: { eventsPerChange: events / this.#changes } };
+  }
+
+  /** Counts all keys of the store. @throws BenchError "CHECK" */
+  async checkCount(client: RpcClient): Promise<void> {
+    const { count } = await client.range(ALL_KEYS);
+    const expected = this.#restoredKeys + this.store.addedKeys;
+    if (count !== expected) throw wrong(`the store holds ${count} keys, not ${expected}`);
   }
 
   /** Makes a timed call for each item, and then an untimed one. */
@@ -189,7 +194,7 @@ export class Player {
   }
 
   async #watch(run: Run): Promise<void> {
-    this.#store.forgetPast();
+    this.store.forgetPast();
     const opened = this.#watched.map(({ start, end }, i) => {
       const seen = new Map<Key, State>();
       return openWatch(run.clients[i % run.clients.length]!.connection, {
@@ -202,7 +207,7 @@ export class Player {
         sharesRevisions: true,
         onEvent: ({ bytes, start, end }) => {
           const event = mvccpb.Event.decode(bytes.subarray(start, end));
-          const fault = this.#store.eventFault(event, seen);
+          const fault = this.store.eventFault(event, seen);
           if (fault !== undefined) run.tally.error(fault);
         },
         onEvents: (count, { arrivedMs }) => {
@@ -226,7 +231,7 @@ export class Player {
     const position = this.#position++;
     const step = steps[position % steps.length]!;
     const pass = Math.floor(position / steps.length);
-    const writes = step.map((change) => this.#store.plan(change, pass));
+    const writes = step.map((change) => this.store.plan(change, pass));
     const client = run.clients[position % run.clients.length]!;
     const readsUpTo = (end: number): number => Math.floor(end * this.#readsPerWrite);
     const reads = readsUpTo(position + 1) - readsUpTo(position);

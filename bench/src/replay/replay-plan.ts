@@ -2,17 +2,24 @@ import { BenchError } from "../bench-error.ts";
 import { STEADY } from "../compare/run-record.ts";
 import type { Row } from "../compare/settings.ts";
 import { awaitCommits } from "../load/await-commits.ts";
+import { timedResult } from "../load/load-result.ts";
 import { formatList, formatNumber, formatWhole } from "../report/format.ts";
+import type { Growth } from "../snapshot/growth.ts";
+import { RESTART } from "../workloads/maintenance/maintenance.ts";
+import { withClient } from "../workloads/rpc-client.ts";
 import { ownServer, type Workload, type WorkloadContext } from "../workloads/workload.ts";
 import type { ChangeLog } from "./change-log.ts";
 import { compactionInterval } from "./compactor.ts";
 import { IN_FLIGHT_MAX } from "./key-order.ts";
+import { largestResource, listResource } from "./list-resource.ts";
 import { Player } from "./player.ts";
 import type { Traffic } from "./traffic.ts";
 import { planWatches, type WatchPlan } from "./watch-plan.ts";
 
 export interface ReplayOptions {
   readonly changeLog: ChangeLog;
+  /** If given, lists and a restart follow the writes. */
+  readonly growth?: Growth | undefined;
   readonly traffic: Traffic;
   /** Where the traffic comes from, worded to follow "The numbers are". */
   readonly trafficSource: string;
@@ -40,7 +47,7 @@ const SECOND = { writes: 10_000, serialCalls: 2_000, bytes: 30e6, messages: 25_0
 
 /** The runs of a replay: at full speed, at a fixed rate, and a check of the final values. */
 export function planReplay(options: ReplayOptions): ReplayPlan {
-  const { changeLog, traffic, seconds } = options;
+  const { changeLog, growth, traffic, seconds } = options;
   const { steps, meanStepBytes, parallelism } = changeLog;
   const changesPerWrite = steps.flat().length / steps.length;
   const watches = planWatches(changeLog, traffic);
@@ -71,7 +78,9 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       const player = new Player(changeLog, traffic, watches);
       players.set(ownServer(context).dataDir, player);
       const warmUp = () => player.play(context, warmupWrites);
-      for (const step of [() => player.setUp(context), warmUp]) {
+      // The copies have the newest revisions. One more write makes them old, with its compaction.
+      const aging = growth?.copies ? [() => player.play(context, 1)] : [];
+      for (const step of [() => player.setUp(context), warmUp, ...aging]) {
         const errors = Object.keys((await step()).errors);
         if (errors.length > 0) throw new BenchError("CHECK", errors.join("; "));
       }
@@ -98,6 +107,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       rowOf(full),
       { ...rowOf(steady), family: STEADY, load: { ratePerSecond: steadyRate } },
       rowOf(check),
+      ...(growth ? listAndRestart(growth, playerOf, seconds).map(rowOf) : []),
     ],
     described: {
       ...describeWrites(changeLog, writes),
@@ -106,6 +116,28 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       writesAtFullSpeed: writes,
     },
   };
+}
+
+/** They come last, so that they change no figure of the writes. */
+function listAndRestart(
+  growth: Growth,
+  playerOf: (context: WorkloadContext) => Player,
+  seconds: number,
+): Workload[] {
+  const [resource, family] = [largestResource(growth), "After the writes"];
+  const list: Workload["run"] = (context) => {
+    const listing = { resource, growth, store: playerOf(context).store };
+    return withClient(context.load, (client) => listResource(client, listing, seconds / 2));
+  };
+  const restart: Workload["run"] = async (context) => {
+    const { readyMs } = await ownServer(context).restart();
+    await withClient(context.load, (client) => playerOf(context).checkCount(client));
+    return timedResult([readyMs], { unit: "restarts", figures: { readyMs } });
+  };
+  return [
+    { name: "replay-list", title: "the largest resource, listed in pages", family, run: list },
+    { name: "replay-restart", title: RESTART.title, family, needsControl: true, run: restart },
+  ];
 }
 
 /** Reads are waited for only if they come in time, since fewer would give no percentile anyway. */

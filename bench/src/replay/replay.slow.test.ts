@@ -10,12 +10,14 @@ import { startServer } from "../compare/servers/server-process.ts";
 import { kvorumTarget } from "../compare/servers/target.ts";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
 import { readMetrics } from "../load/server-metrics.ts";
+import { planGrowth } from "../snapshot/growth.ts";
 import { type Change, saveSnapshot, times } from "../snapshot/test-snapshots.ts";
 import { RpcClient, withClient } from "../workloads/rpc-client.ts";
 import { openWatch } from "../workloads/watch/watching.ts";
 import { readChangeLog } from "./change-log.ts";
 import { ExpectedStore } from "./expected-store.ts";
 import { runInKeyOrder } from "./key-order.ts";
+import { largestResource, listResource } from "./list-resource.ts";
 import { Player } from "./player.ts";
 import { RECORDED_METRICS, withRecording } from "./recording.ts";
 import { planReplay } from "./replay-plan.ts";
@@ -322,6 +324,51 @@ it("waits for compactions only outside the timed writes, and prints their rule",
   expect(screen).toMatch(/one for every 5,000 writes at full\s+speed, 2 in all/);
 });
 
+it("grows a snapshot to --size, and lists and restarts it", async () => {
+  await save(
+    times(10, (i) => ({ key: `/secret/nodes/${i}`, value: "secret" })),
+    times(200, (i) => ({ key: `/secret/pods/${i % 100}`, value: "secret".repeat(100) })),
+  );
+  const range = vi.spyOn(RpcClient.prototype, "range");
+  const args = argsOf("replay", "--snapshot", file, "--size=1MB");
+  const { options, runs, screen, shown } = await reportOf(args);
+  expect(options.data).toMatch(/grown to 97\d KiB by 1,5\d\d copies/);
+  const { listedKeys } = runs.find(({ workload }) => workload === "replay-list")!.result.figures;
+  expect(listedKeys).toBeGreaterThan(1400);
+  const [first] = range.mock.calls.find(([{ limit }]) => limit === 500)!;
+  expect(String(first.key)).toBe("/secret/pods/");
+  expect(screen).toMatch(/time of a list +\d.*time of a restart +\d/s);
+  expect(shown).not.toContain("secret");
+});
+
+it.each([
+  ["1MB", "--size 1MB is less than the snapshot's 14 MiB"],
+  ["9000000GB", "free some space"],
+  ["20", "a size is such as"],
+])("refuses --size %s before it starts a server", (size, refusal) =>
+  expect(runCommand(argsOf("replay", "--size", size))).rejects.toThrow(refusal),
+);
+
+it.each<[string, (all: mvccpb.KeyValue[]) => mvccpb.KeyValue[], string]>([
+  ["a missing key", (all) => all.slice(1), "other keys than the store"],
+  ["a key twice", ([a]) => [a!, a!], "wrong or out of order"],
+  ["another value", ([a, b]) => [a!, { ...b!, value: a!.value }], "wrong or out of order"],
+])("notices %s in a list", async (_, spoil, fault) => {
+  const changes = times(2, (i) => ({ key: `k${i}`, value: `${i}` }));
+  await save([], changes);
+  const growth = await planGrowth(file, 0);
+  const store = new ExpectedStore(await readChangeLog(file), new Map());
+  const listing = { growth, store, resource: largestResource(growth) };
+  const all = changes.map(({ key, value }, i) => {
+    const record = { key: Buffer.from(key), value: Buffer.from(value!), modRevision: i + 2 };
+    return mvccpb.KeyValue.fromPartial(record);
+  });
+  const list = (kvs: mvccpb.KeyValue[]) =>
+    listResource({ range: async () => ({ kvs, more: false }) } as unknown as RpcClient, listing, 0);
+  expect((await list(all)).count).toBe(2);
+  await expect(list(spoil(all))).rejects.toThrow(fault);
+});
+
 it("spreads the load over three members with TLS", async () => {
   await save(
     [],
@@ -333,7 +380,7 @@ it("spreads the load over three members with TLS", async () => {
   const cluster = ["--members=3", "--tls", "--engines=lmdb --election-timeout=3000"];
   const { runs, screen } = await reportOf(argsOf("replay", ...own, ...cluster));
   expect(screen).toContain("3 members with TLS");
-  expect(runs.at(-1)!.result.figures.eventsPerChange).toBeCloseTo(2.2, 1);
+  expect(runs.at(-3)!.result.figures.eventsPerChange).toBeCloseTo(2.2, 1);
 });
 
 it("makes the lease calls of the metrics, as the server counts them", async () => {

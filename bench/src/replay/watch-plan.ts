@@ -26,7 +26,7 @@ const IDLE = rangeOf("/kvorum-bench/idle/");
  * The prefixes that watchers take, from narrow to wide: up to the second slash, as in
  * "/registry/pods/", then up to the first, and then none. A key without a slash gives one byte.
  */
-const PREFIXES = [/^\/?(?:[^/]+\/){1,2}|^./s, /^\/?[^/]+\/|^./s, /^/];
+export const PREFIXES = [/^\/?(?:[^/]+\/){1,2}|^./s, /^\/?[^/]+\/|^./s, /^/];
 
 /**
  * Gives the busiest prefixes a watcher each, again and again, until the events are as many as the
@@ -78,7 +78,7 @@ export function planWatches({ steps, olderKeys }: ChangeLog, traffic: Traffic): 
   };
 }
 
-function rangeOf(prefix: string): Range {
+export function rangeOf(prefix: string): Range {
   if (prefix === "") return { start: "\0", end: "\0" };
   return { start: prefix, end: bytesToLatin1(prefixEnd(Buffer.from(prefix, "latin1"))) };
 }

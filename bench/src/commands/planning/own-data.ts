@@ -6,6 +6,7 @@ import type { ChangeLog } from "../../replay/change-log.ts";
 import { RECORDED_METRICS } from "../../replay/recording.ts";
 import { planReplay, type ReplayPlan } from "../../replay/replay-plan.ts";
 import { readTraffic } from "../../replay/traffic.ts";
+import type { Growth } from "../../snapshot/growth.ts";
 import type { CommandLine } from "../command-line/command-line.ts";
 import { numberOf, readFileOf } from "../command-line/flag-values.ts";
 import type { Flags } from "../command-line/flags.ts";
@@ -57,7 +58,7 @@ export function replayPlanner({
   verb,
   flags,
   given,
-}: CommandLine): (changeLog: ChangeLog) => ReplayPlan {
+}: CommandLine): (changeLog: ChangeLog, growth?: Growth) => ReplayPlan {
   const path = flags.metrics ?? RECORDED_METRICS;
   const trafficOf = readTraffic(readFileOf("metrics", path), path);
   const isAssumed = flags.snapshot !== undefined && flags.metrics === undefined;
@@ -72,5 +73,6 @@ export function replayPlanner({
   };
   const ratePerSecond = numberOf(flags, "rate");
   const fixed = { ...lengths, ratePerSecond, trafficSource, isOwnTraffic: path === flags.metrics };
-  return (changeLog) => planReplay({ ...fixed, changeLog, traffic: trafficOf(changeLog) });
+  return (changeLog, growth) =>
+    planReplay({ ...fixed, changeLog, growth, traffic: trafficOf(changeLog) });
 }

@@ -5,7 +5,7 @@ import { replayNotes } from "../../replay/replay-notes.ts";
 import { provenance, ratioNote } from "../conditions.ts";
 import { figureLine, figuresOf, hasValues } from "../figure-cells.ts";
 import { figureScreen, withDetails } from "../figure-screen.ts";
-import { formatNumber } from "../format.ts";
+import { formatNumber, formatWhole } from "../format.ts";
 import { figureTable } from "../html/figure-table.ts";
 import { workloadSections } from "../html/workload-section.ts";
 import type { Kind } from "../kind.ts";
@@ -72,14 +72,23 @@ const FIXED_RATE = figuresOf([
   ["replay-steady", "p99 of reads", q.furtherP99("readP99Us")],
   ["replay-steady", "memory", q.PEAK_MEMORY],
 ]);
+const AFTERWARDS = figuresOf([
+  ["replay-list", "time of a list", q.milliseconds("listMs")],
+  ["replay-list", "CPU per listed key", q.CPU],
+  ["replay-restart", "time of a restart", q.milliseconds("readyMs")],
+]);
 
 function linesOf(report: Comparison) {
   const rate = `at ${formatNumber(Number(report.options.steadyRate))} writes/s`;
-  return [...FULL_SPEED, ...FIXED_RATE]
-    .map((figure) => ({
-      ...figureLine(report, figure),
-      detail: figure.workload === "replay" ? "at full speed" : rate,
-    }))
+  const listed = report.runs.find((run) => run.workload === "replay-list")?.result.figures;
+  const details: Record<string, string> = {
+    replay: "at full speed",
+    "replay-steady": rate,
+    "replay-list": `of ${formatWhole(listed?.listedKeys)} keys`,
+    "replay-restart": "to the first read",
+  };
+  return [...FULL_SPEED, ...FIXED_RATE, ...AFTERWARDS]
+    .map((figure) => ({ ...figureLine(report, figure), detail: details[figure.workload]! }))
     .filter(hasValues);
 }
 
@@ -90,6 +99,7 @@ function textOf(report: Comparison): Paragraph[] {
   const others = [{ ...FULL_SPEED[0]!, label: "the highest write rate" }, FULL_SPEED.at(-1)!];
   const all = [
     ...FIXED_RATE,
+    ...AFTERWARDS,
     ...FULL_SPEED.map((figure) => ({ ...figure, label: `${figure.label} at full speed` })),
   ];
   const gains = engines.map(
