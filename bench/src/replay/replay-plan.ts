@@ -48,17 +48,9 @@ const SECOND = { writes: 10_000, serialCalls: 2_000, bytes: 30e6, messages: 25_0
 /** The runs of a replay: at full speed, at a fixed rate, and a check of the final values. */
 export function planReplay(options: ReplayOptions): ReplayPlan {
   const { changeLog, growth, traffic, seconds } = options;
-  const { steps, meanStepBytes, parallelism } = changeLog;
-  const changesPerWrite = steps.flat().length / steps.length;
+  const { steps, meanStepBytes } = changeLog;
   const watches = planWatches(changeLog, traffic);
-  const { grants, renewals, revocations } = traffic.leaseCallsPerWrite;
-  const callsPerWrite = traffic.readsPerWrite + grants + renewals + revocations;
-  const perSecond = Math.min(
-    SECOND.writes / (1 + grants + revocations),
-    (SECOND.serialCalls * parallelism) / (1 + traffic.readsPerWrite),
-    SECOND.bytes / meanStepBytes,
-    SECOND.messages / (callsPerWrite + changesPerWrite * (1 + watches.eventsPerChange)),
-  );
+  const perSecond = writesPerSecond(options, watches);
   const passes = Math.round((perSecond * seconds) / steps.length);
   const writes = passes > 0 ? passes * steps.length : Math.ceil(perSecond * seconds);
   // Without a write before it, the run's second compaction would have nothing to remove.
@@ -116,6 +108,20 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       writesAtFullSpeed: writes,
     },
   };
+}
+
+/** How many of these writes etcd makes in a second, roughly. */
+function writesPerSecond({ changeLog, traffic }: ReplayOptions, watches: WatchPlan): number {
+  const { steps, meanStepBytes, parallelism } = changeLog;
+  const changesPerWrite = steps.flat().length / steps.length;
+  const { grants, renewals, revocations } = traffic.leaseCallsPerWrite;
+  const callsPerWrite = traffic.readsPerWrite + grants + renewals + revocations;
+  return Math.min(
+    SECOND.writes / (1 + grants + revocations),
+    (SECOND.serialCalls * parallelism) / (1 + traffic.readsPerWrite),
+    SECOND.bytes / meanStepBytes,
+    SECOND.messages / (callsPerWrite + changesPerWrite * (1 + watches.eventsPerChange)),
+  );
 }
 
 /** They come last, so that they change no figure of the writes. */

@@ -90,14 +90,8 @@ export async function startServer(target: Target, options: StartOptions): Promis
   const { snapshot } = options;
   const ownArgs = memberArgs(place, options.dataDir, urlOf);
   const restoreMs = snapshot === undefined ? 0 : await restore(target, snapshot, ownArgs);
-  const args = [
-    ...target.args,
-    ...ownArgs,
-    ...["--listen-client-urls", urlOf(endpoint), "--advertise-client-urls", urlOf(endpoint)],
-    ...["--listen-peer-urls", urlOf(place.peerAddress), "--log-level", "error"],
-    ...(options.identity?.serverArgs ?? []),
-    ...(options.moreArgs ?? []),
-  ];
+  const listening = listenArgs({ endpoint, place, identity: options.identity }, urlOf);
+  const args = [...target.args, ...ownArgs, ...listening, ...(options.moreArgs ?? [])];
   const startMs = nodeClock.nowMs();
   const env = withoutPlaces(target.env ?? process.env);
   const cwd = target.backend === undefined ? sockets?.path : undefined;
@@ -198,6 +192,17 @@ async function placeAlone(sockets: Sockets | undefined): Promise<Place> {
   const [peerAddress] = await freeAddresses(1, sockets);
   const self = { name: "default", peerAddress: peerAddress! };
   return { ...self, members: [self] };
+}
+
+function listenArgs(
+  { endpoint, place, identity }: { endpoint: string; place: Place; identity: Identity | undefined },
+  urlOf: UrlOf,
+): string[] {
+  return [
+    ...["--listen-client-urls", urlOf(endpoint), "--advertise-client-urls", urlOf(endpoint)],
+    ...["--listen-peer-urls", urlOf(place.peerAddress), "--log-level", "error"],
+    ...(identity?.serverArgs ?? []),
+  ];
 }
 
 /** Who a member is; a restore takes the same flags as a server. */
