@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { nodeFileSystem } from "@kvorum/base/node";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { ComparisonOptions, Session } from "../compare/comparison-session.ts";
 import { inSession, orderOf } from "../compare/run-comparison.ts";
 import type { Comparison, RunRecord } from "../compare/run-record.ts";
@@ -12,6 +12,7 @@ import { MemoryWatch } from "../compare/usage/memory-watch.ts";
 import { processUsage } from "../compare/usage/process-usage.ts";
 import { TurnMeter } from "../compare/usage/turn-meter.ts";
 import { timedResult } from "../load/load-result.ts";
+import { MAINTENANCE_MS_MAX } from "../wire/silence-watch.ts";
 import type { EngineMessage, EngineRequest } from "./engine-process.ts";
 import { engineLoadOf, type StepResult } from "./step.ts";
 import { ENGINE_STEPS } from "./steps.ts";
@@ -103,8 +104,18 @@ async function runProcess(task: EngineRequest): Promise<Outcome> {
   const memory = new MemoryWatch();
   memory.add(child.pid!);
   let hasEnded = false;
+  // A step gets its own length, and a millisecond for each record.
+  const limitMs = MAINTENANCE_MS_MAX + 1000 * task.seconds + task.keyCount;
+  const giveUp = (): void => {
+    hasEnded = true;
+    outcome.failure = `the step has not ended in ${Math.round(limitMs / 60_000)} minutes`;
+    kill();
+  };
+  let late = nodeClock.after(limitMs, giveUp);
   child.on("message", (message: EngineMessage) => {
     if (hasEnded) return;
+    late.clear();
+    late = nodeClock.after(limitMs, giveUp);
     if (message.kind === "step") outcome.step = message.name;
     else if (message.kind === "result") {
       outcome.results.set(outcome.step, recordOf(message.result, memory.takePeak()));
@@ -125,6 +136,7 @@ async function runProcess(task: EngineRequest): Promise<Outcome> {
     const hint = code === 0 ? ": a promise of the engine may never settle" : "";
     return { ...outcome, signal, failure: `its process ${how}${hint}` };
   } finally {
+    late.clear();
     memory.stop();
     process.off("exit", kill);
   }
