@@ -28,7 +28,8 @@ const LATE_MS = 5;
 export function limitOf(time: TimeSpent): Limit {
   const { seconds, lagSeconds = 0, getShare = 0, throttledShare = 0, pacedP50Us } = time;
   if (seconds < SECONDS_MIN) return { limitedBy: "none", limitDetail: "too short" };
-  const lagShare = lagSeconds / (seconds + lagSeconds);
+  // The lag includes one request for the metrics, which a starved member is slow to serve.
+  const lagShare = Math.min(lagSeconds / (seconds + lagSeconds), time.commits?.share ?? 1);
   const isCommitting = (time.commits?.share ?? 0) >= SATURATED;
   // Slow watchers throttle writes too, but they leave the engine idle.
   if (lagShare >= MOST || (throttledShare >= BACKLOG && isCommitting)) return SLOW_COMMITS;
@@ -37,7 +38,9 @@ export function limitOf(time: TimeSpent): Limit {
   if (pacedP50Us !== undefined && pacedP50Us < KEPT_UP_US) {
     return lagShare >= BACKLOG ? SLOW_COMMITS : { limitedBy: "none", limitDetail: "kept up" };
   }
-  if (getShare >= MOST) return { limitedBy: "engine", limitDetail: "gets" };
+  // A get is also timed while its thread waits for a core.
+  const ownGetShare = getShare - (time.eventLoop?.starved ?? 0);
+  if (ownGetShare >= MOST) return { limitedBy: "engine", limitDetail: "gets" };
   // A slow disk delays the last commit as well.
   if (waitsForWal(time)) return { limitedBy: "wal" };
   // etcd has no backlog, since its commits block its writes.

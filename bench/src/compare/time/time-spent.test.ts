@@ -24,8 +24,16 @@ describe("the time in a member's metrics", () => {
   });
 
   it("tells a sync that spans a pause from syncs that are as long as the pauses", () => {
-    expect(observed(WAL, [0.01, 0.01, 3.01], [3, 0.1]).walSyncs!.share).toBeCloseTo(0.03);
-    expect(observed(WAL, [0.3, 0.3, 0.3], [0.3, 0.3]).walSyncs!.share).toBeCloseTo(0.9);
+    expect(observed(WAL, [...Array(19).fill(0.01), 3.01], [3, 0.1]).walSyncs!.share).toBeCloseTo(
+      0.2,
+    );
+    expect(
+      observed(WAL, [0.05, 0.05, 0.05, 0.05, 0.07, 0.07], [0.1, 0.1]).walSyncs!.share,
+    ).toBeCloseTo(0.34);
+  });
+
+  it("has no figure for commits that can't be told from the pauses", () => {
+    expect(observed(COMMITS, [0.07, 0.07], [0.1, 0.1]).commits).toBeUndefined();
   });
 
   it("has no figure for a metric that the server lacks", () => {

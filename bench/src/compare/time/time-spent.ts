@@ -73,14 +73,15 @@ export function timeInMetrics(span: MetricsSpan): TimeSpent {
   const { seconds, wholeSeconds, pausesSeconds, callSeconds } = span;
   const operations = (name: string, ofSeconds: number, pauses: readonly number[]) => {
     const count = growth(span, `${name}_count`);
-    if (!(count >= 0)) return undefined;
     const sum = growth(span, `${name}_sum`) - pausesWithin(span, name, pauses);
+    // The sum is negative if operations that are as long as pauses were mistaken for them.
+    if (!(count >= 0 && sum >= 0)) return undefined;
     const share = shareOf(sum, ofSeconds) ?? 0;
     return { count, share, meanMs: (1000 * share * ofSeconds) / Math.max(1, count) };
   };
-  // No call is in flight at a pause, so a WAL sync seldom is. If most are that long, the disk is slow.
+  // No call is in flight at a pause, so a WAL sync seldom is. If many are that long, the disk is slow.
   const syncs = growth(span, `${WAL_SYNCS}_count`);
-  const rarePauses = pausesSeconds.filter((pause) => asLongAs(span, WAL_SYNCS, pause) < syncs / 2);
+  const rarePauses = pausesSeconds.filter((pause) => asLongAs(span, WAL_SYNCS, pause) < syncs / 10);
   const delaySeconds = growth(span, `${LOOP_DELAY}_sum`) / growth(span, `${LOOP_DELAY}_count`);
   const getSeconds = TIMED_GETS_ONE_IN * growth(span, "kvorum_engine_get_duration_seconds_sum");
   const queuedSeconds = growth(span, 'kvorum_queue_wait_seconds_total{queue="key_reads"}');
