@@ -9,6 +9,7 @@ import { DEFAULT_LOAD, type LoadOptions } from "../load/load-options.ts";
 import { createSource, runCount } from "../load/session.ts";
 import { findWorkloads } from "./catalogue.ts";
 import { runWorkload, shareOf } from "./generators/run-metered.ts";
+import { Deletes } from "./kv/deletes.ts";
 import { fill } from "./kv/fill.ts";
 import { chooserOf } from "./kv/mix.ts";
 import { RpcClient } from "./rpc-client.ts";
@@ -114,6 +115,12 @@ describe("against a node", () => {
     expect(result.figures.deleteShare).toBeGreaterThan(0);
     const after = await runWorkload(count!, { load: load({ seconds: 0.05 }), server: undefined });
     expect(after.errors).toEqual({});
+  });
+
+  it("counts the keys after a mix with deletes", async () => {
+    const unfilled = load({ keyCount: 1_000_000 });
+    const errors = await new Deletes(createSource(unfilled)).restore(unfilled);
+    expect(Object.keys(errors).join()).toContain("a wrong number of keys");
   });
 
   it("lock-contention runs again on the same server", async () => {

@@ -29,7 +29,10 @@ export function flagsPage(): string {
     ...TOOLS.flatMap(toolBlocks),
     "## kvorum-bench",
     codeBlock(benchHelp(undefined)),
-    ...VERBS.flatMap((verb) => [`### kvorum-bench ${verb}`, codeBlock(benchHelp(verb))]),
+    ...VERBS.filter((verb) => verb !== "readme").flatMap((verb) => [
+      `### kvorum-bench ${verb}`,
+      codeBlock(benchHelp(verb)),
+    ]),
   ]);
 }
 

@@ -78,7 +78,8 @@ export function workloadOf(mix: Mix): Workload {
     isWrite: parts.some(({ writes }) => writes),
     isUncached,
     needsFill: isRead || ownsKeys,
-    takesData: parts.length === 1 && parts[0]!.ofData !== undefined,
+    // A snapshot's keys can't be chosen by a distribution.
+    takesData: parts.length === 1 && parts[0]!.ofData !== undefined && !mix.distribution,
     takesRate,
     takesStreams: width === undefined,
     canSplit: !isAlone && !ownsKeys,
