@@ -40,6 +40,7 @@ describe("the limit of a run", () => {
     ["gets fill the event loop", { ...MEMBER, eventLoop: busy(1), getShare: 0.7 }, "engine: gets"],
     ["gets are timed while the loop has no core", { ...MEMBER, eventLoop: busy(0.18, 0.82), getShare: 1 }, "event-loop: starved"],
     ["the metrics were late, not the commits", { ...MEMBER, lagSeconds: 1 }, "none"],
+    ["gets block a loop that often has no core", { ...MEMBER, eventLoop: busy(0.09, 0.55), getShare: 1 }, "engine: gets"],
     ["gets wait for the disk", { ...MEMBER, getQueueShare: 0.9 }, "engine: prefetches"],
     ["gets wait for the loop", { ...MEMBER, eventLoop: busy(1), getQueueShare: 0.9 }, "event-loop: busy"],
     ["the engine throttles", { ...MEMBER, throttledShare: 0.6, commits: took(1) }, "engine: commits"],

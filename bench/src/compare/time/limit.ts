@@ -40,7 +40,8 @@ export function limitOf(time: TimeSpent): Limit {
   }
   // A get is also timed while its thread waits for a core.
   const ownGetShare = getShare - (time.eventLoop?.starved ?? 0);
-  if (ownGetShare >= MOST) return { limitedBy: "engine", limitDetail: "gets" };
+  const isLoopStarved = ownGetShare < MOST && serverShare(time) >= SATURATED;
+  if (getShare >= MOST && !isLoopStarved) return { limitedBy: "engine", limitDetail: "gets" };
   // A slow disk delays the last commit as well.
   if (waitsForWal(time)) return { limitedBy: "wal" };
   // etcd has no backlog, since its commits block its writes.
