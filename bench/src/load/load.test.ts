@@ -1,4 +1,5 @@
 import { createPrng, SimulatedClock } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import type { Call } from "../wire/call.ts";
 import type { ClientConnection } from "../wire/connection.ts";
@@ -13,11 +14,10 @@ import { RevisionSet } from "./revision-set.ts";
 import { Tally } from "./tally.ts";
 import { ValuePool } from "./value-pool.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 
 describe("LatencyHistogram", () => {
   it("tells percentiles to 0.1 % of the sorted values", () => {
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     const histogram = new LatencyHistogram();
     const us = Array.from({ length: 20_000 }, () => Math.round(10 ** (prng.float() * 6)));
@@ -191,7 +191,6 @@ describe("Tally", () => {
 });
 
 it.each([5_000_000, 3_000_000_000])("RevisionSet agrees with a plain set from %d on", (first) => {
-  console.log(`KVORUM_SEED=${seed}`);
   const prng = createPrng(seed);
   const set = new RevisionSet();
   const model = new Set<number>();

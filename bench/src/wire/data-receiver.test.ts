@@ -1,10 +1,11 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import type { Call, CallConnection } from "./call.ts";
 import { DataReceiver } from "./data-receiver.ts";
 import { MESSAGE_PREFIX_BYTES, messageEnd } from "./message-assembler.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 
 function framed(message: Buffer): Buffer {
   const prefix = Buffer.alloc(MESSAGE_PREFIX_BYTES);
@@ -46,7 +47,6 @@ const openForever = { isOpen: () => true } as unknown as CallConnection;
 
 describe("DataReceiver", () => {
   it.each([1, 6, 40, 1000])("cuts two streams' frames of up to %i bytes", (longest) => {
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     const receiver = new DataReceiver(openForever);
     const streams = [recorder(1, false), recorder(3, true)].map((call) => {

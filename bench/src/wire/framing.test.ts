@@ -1,9 +1,10 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import { MessageAssembler, messageEnd } from "./message-assembler.ts";
 import { SendQueue } from "./send-queue.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 
 /** Cuts bytes at random places. */
 function cut(bytes: Buffer, prng: ReturnType<typeof createPrng>, longest: number): Buffer[] {
@@ -18,7 +19,6 @@ function cut(bytes: Buffer, prng: ReturnType<typeof createPrng>, longest: number
 
 describe("MessageAssembler", () => {
   it.each([1, 4, 7, 1000])("puts messages together from pieces of up to %i bytes", (longest) => {
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     const messages = Array.from({ length: 30 }, (_, i) => Buffer.alloc(prng.below(40), i));
     const bytes = Buffer.concat(

@@ -1,12 +1,13 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import type { ClientConnection } from "../../wire/connection.ts";
 import { KnownResponses } from "./known-responses.ts";
 import { PutValues } from "./put-values.ts";
 import { WatchCall } from "./watch-call.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 31));
+const seed = testSeed();
 const key = Buffer.from("watched/key");
 const WATCHERS = 300;
 
@@ -76,7 +77,6 @@ function randomResponses(prng: Prng): Response[] {
 
 describe("KnownResponses", () => {
   it("knows what differs in the watcher alone", () => {
-    console.log(`KVORUM_SEED=${seed}`);
     const messages = randomResponses(createPrng(seed)).map((response) => encode(response));
     const plain = check(messages, undefined);
     const quick = check(messages, new KnownResponses());
@@ -87,7 +87,6 @@ describe("KnownResponses", () => {
   });
 
   it("finds whatever is wrong that reading every field finds", () => {
-    console.log(`KVORUM_SEED=${seed}`);
     const prng = createPrng(seed);
     for (let round = 0; round < 60; round++) {
       const responses = randomResponses(prng);

@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeeds } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { cacheGrowth } from "../limits.ts";
 import { encodeKeyValue } from "../record/key-value.ts";
@@ -41,10 +42,7 @@ test("agrees with a map", () => {
   // The rings grow after they have wrapped, too.
   const startBytes = vi.spyOn(cacheGrowth, "startBytes", "get").mockReturnValue(500 as never);
   onTestFinished(() => startBytes.mockRestore());
-  const given = process.env.KVORUM_SEED;
-  const first = given === undefined ? Date.now() % 1_000_000 : Number(given);
-  console.log(`KVORUM_SEED=${first}`);
-  for (let seed = first; seed < first + (given === undefined ? RUNS : 1); seed++) {
+  for (const seed of testSeeds(RUNS)) {
     const random = createPrng(seed);
     const below = (count: number) => random.below(count);
     const cache = new LatestRecords([1_001, 9_000, 70_001, 1_000_000][seed % 4]!);

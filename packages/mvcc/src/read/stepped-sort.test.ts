@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { SteppedSort } from "./stepped-sort.ts";
 
 test("sorts like the native sort, equal ones in their order, whatever the steps", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   for (const length of [0, 1, 2, 255, 256, 257, 511, 512, 513, 1_500, 5_000]) {
     for (const ranks of [1, 40, 1_000_000]) {

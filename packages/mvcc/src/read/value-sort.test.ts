@@ -1,11 +1,11 @@
 import { createPrng, utf8 } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { limits } from "../limits.ts";
 import { encodeKeyValue } from "../record/key-value.ts";
 import { ValueSort } from "./value-sort.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-console.log(`KVORUM_SEED=${seed}`);
+const seed = testSeed();
 
 const recordOf = (value: Uint8Array) =>
   encodeKeyValue({

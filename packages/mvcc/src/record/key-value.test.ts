@@ -1,5 +1,6 @@
 import { mvccpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { MvccError } from "../error.ts";
 import { KeyLeaf } from "../key-index/packed/key-leaf.ts";
@@ -34,8 +35,7 @@ function randomFields(prng: ReturnType<typeof createPrng>): KeyValueFields {
 }
 
 test("writes and reads what the generated codec does", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const slab = new Slab();
   const reader = new KeyValueReader();

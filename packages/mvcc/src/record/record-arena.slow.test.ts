@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { limits } from "../limits.ts";
 import { RecordArena, SlabPool } from "./record-arena.ts";
@@ -13,8 +14,7 @@ function write(arena: RecordArena, record: Uint8Array): number {
 }
 
 test("holds every record where it was written, also when its slabs were used before", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const random = createPrng(seed);
   const pool = new SlabPool();
   for (let round = 0; round < 6; round++) {

@@ -1,4 +1,5 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
 import { deleteOf, putOf } from "../testing/requests.ts";
@@ -20,8 +21,7 @@ async function scanned(opened: OpenedStore): Promise<RecordTotal> {
 const held = (sizes: RecordSizes) => sizes.heldSince(sizes.removed());
 
 test("counts what a scan would find, over puts, deletions, compactions and restarts", async () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   let opened = await openStore();
   for (let round = 0; round < 12; round++) {

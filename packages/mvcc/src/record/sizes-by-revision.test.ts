@@ -1,10 +1,10 @@
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { SizesByRevision } from "./sizes-by-revision.ts";
 
 test("gives each size once, whatever was taken before and however far revisions are apart", () => {
-  const seed = Number(process.env.KVORUM_SEED ?? Math.floor(Math.random() * 2 ** 32));
-  console.log(`KVORUM_SEED=${seed}`);
+  const seed = testSeed();
   const prng = createPrng(seed);
   const sizes = new SizesByRevision();
   const held = new Map<string, number>();

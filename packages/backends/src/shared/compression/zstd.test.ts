@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import { zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { createPrng } from "@kvorum/base";
+import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, test } from "vitest";
 import { COMPRESSED_VALUE_BYTES } from "../limits.ts";
 import { plainLengthOf } from "./compressed-value.ts";
@@ -10,7 +11,7 @@ import { readDictionary } from "./load-zstd.ts";
 import { textOf } from "./test-values.ts";
 import { Zstd } from "./zstd.ts";
 
-const seed = Number(process.env.KVORUM_SEED ?? Date.now() % 2 ** 31);
+const seed = testSeed();
 const dictionary = readDictionary();
 const zstd = new Zstd(dictionary);
 
