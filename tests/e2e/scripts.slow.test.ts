@@ -3,12 +3,9 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
-import { afterAll, expect, onTestFinished, test } from "vitest";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
-
-afterAll(removeScratch);
+import { expect, onTestFinished, test } from "vitest";
 
 const kvorum = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 

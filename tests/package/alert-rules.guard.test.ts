@@ -1,8 +1,10 @@
 // packaging/prometheus-rules.yaml under promtool, on made-up series.
+
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 import { stringify } from "yaml";
 import {
   alertQueries,
@@ -11,7 +13,6 @@ import {
   whyNoPrometheus,
 } from "../support/prometheus.ts";
 import { allMetrics } from "../support/reference/metrics-page.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** A series with its values, one a minute, on a member in trouble and on a sound one. */
@@ -122,8 +123,6 @@ function promtool(...args: string[]): void {
   const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
   expect(status, stdout + stderr).toBe(0);
 }
-
-afterAll(removeScratch);
 
 testUnless(whyNoPrometheus())("each alert fires for a member in trouble, and for no other", () => {
   expect(new Set(CASES.map(([alert]) => alert))).toEqual(

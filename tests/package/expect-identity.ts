@@ -4,9 +4,9 @@ import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import type { Build } from "@kvorum/base/node";
-import { intoThreads } from "@kvorum/base/testing";
+import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
-import { launchServer, scratchDirectory, startEtcd } from "../support/processes.ts";
+import { launchServer, startEtcd } from "../support/processes.ts";
 import { kv, put, Rpc } from "../support/rpc.ts";
 
 /** What holds for each kind of install. `bin` is the folder with its commands. */

@@ -4,10 +4,10 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock, thisBuild } from "@kvorum/base/node";
-import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { startEtcd } from "../support/processes.ts";
 import { kv, put, Rpc } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import {
   expectBuildNamed,
   expectPagesNamed,
@@ -20,8 +20,6 @@ import {
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const read = (path: string) => readFileSync(join(root, path), "utf8");
 const { version } = JSON.parse(read("package.json"));
-
-afterAll(removeScratch);
 
 test("the version stands in the root's package.json, and what repeats it agrees", () => {
   const lock = JSON.parse(read("package-lock.json"));

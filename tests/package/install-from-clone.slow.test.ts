@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, test } from "vitest";
-import { removeScratch } from "../support/scratch.ts";
+import { test } from "vitest";
 import { expectBuildNamed, identify } from "./expect-identity.ts";
 import {
   expectCommandsAndModules,
@@ -10,8 +9,6 @@ import {
   root,
   run,
 } from "./installed-package.ts";
-
-afterAll(removeScratch);
 
 test(
   "the package installs from a clone",

@@ -1,8 +1,8 @@
 import { cpSync, existsSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeAll, describe, expect, test } from "vitest";
 import { sampleOf } from "../support/sample.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import {
   expectBuildNamed,
   expectManual,
@@ -17,8 +17,6 @@ import {
   root,
   run,
 } from "./installed-package.ts";
-
-afterAll(removeScratch);
 
 describe("the packed package", () => {
   let folder: string;

@@ -1,12 +1,13 @@
 // Installs the package in a folder of its own, as its users do, and tries it there.
+
 import { execFile } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { startEtcd } from "../support/processes.ts";
-import { scratchDirectory } from "../support/scratch.ts";
 import { enterConsole, startServedConsole } from "../support/served-console.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));

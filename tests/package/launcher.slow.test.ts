@@ -10,8 +10,8 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { scratchDirectory } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** What the executables do before a command's own code runs. */

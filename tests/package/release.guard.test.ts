@@ -12,9 +12,9 @@ import {
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.ts";
-import { scratchDirectory } from "../support/processes.ts";
 import { enterConsole, startServedConsole } from "../support/served-console.ts";
 import {
   expectBuildNamed,

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
-import { scratchDirectory } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /**

@@ -1,17 +1,8 @@
 import { spawnSync } from "node:child_process";
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test } from "vitest";
 
 /** Keeps a burst of objects, then drops as many, and prints how much the old generation grew by those. */
 const BURST = `setTimeout(() => {
@@ -31,8 +22,7 @@ const BURST = `setTimeout(() => {
 
 /** Runs it without and with a code cache, which must stay valid. @returns the printed numbers */
 function runTwice(command: string, ...nodeFlags: string[]): number[] {
-  const place = mkdtempSync(join(tmpdir(), "kvorum-start-"));
-  onTestFinished(() => rmSync(place, { recursive: true }));
+  const place = scratchDirectory("start");
   cpSync(new URL("../../scripts/package/launcher", import.meta.url), place, { recursive: true });
   symlinkSync(new URL("../../node_modules", import.meta.url), join(place, "node_modules"));
   mkdirSync(join(place, "commands"));

@@ -1,15 +1,14 @@
 // The archive has two backups of format 1, a plain and an encrypted one, each with two bases and a
 // compaction at revision 30. The hashes are those that the member had returned.
+
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { backupJson } from "../support/backup.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
-
-afterAll(removeScratch);
 
 test.each([
   { kind: "plain", revision: 41, hash: 584636295, users: [] },

@@ -5,14 +5,14 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
-import { afterAll, expect, onTestFinished } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, onTestFinished } from "vitest";
 import { asRoot, backupJson, type Call, enableAuth, readState } from "../support/backup.ts";
 import { archived, Load, restoredState } from "../support/backup-drill.ts";
 import { eventually, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { startEtcd } from "../support/processes.ts";
 import { kv, put, Rpc, range } from "../support/rpc.ts";
-import { removeScratch, scratchDirectory } from "../support/scratch.ts";
 import { testUnless } from "../support/skip.ts";
 import { buildPreviousRelease, PREVIOUS, whyNoHistory } from "./previous-release.ts";
 
@@ -25,8 +25,6 @@ const WITHIN_MS = 90_000;
 const MISSED_WRITES = 60;
 const RESTARTS_MAX = 100;
 const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "10", "--bcrypt-cost", "4"];
-
-afterAll(removeScratch);
 
 /** Puts new keys through each member, and remembers those that were acknowledged. */
 class Writers {

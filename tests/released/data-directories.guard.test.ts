@@ -1,13 +1,14 @@
 // The archives are data directories of members that were killed, written by the commit that each
 // is named after. The .expect beside one says what that member had returned.
+
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { backupJson } from "../support/backup.ts";
 
 test.each([
@@ -53,8 +54,7 @@ test.each(["5fba993", "909ba1b"])("an encrypted backup of %s is restored whole",
 const beside = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 
 function unpack(archive: string): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-released-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("released");
   execFileSync("tar", ["-C", directory, "-xJf", beside(archive)]);
   return directory;
 }

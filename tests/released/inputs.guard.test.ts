@@ -3,9 +3,9 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
-import { scratchDirectory } from "../support/scratch.ts";
 
 /** Unusual inputs with which the release did what was asked. They may get a warning, but no refusal. */
 

@@ -8,8 +8,6 @@ import { lastingPort } from "./cluster-ports.ts";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
 
-export { scratchDirectory };
-
 /** Servers as real processes on free loopback ports, ended by their own handle. */
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));

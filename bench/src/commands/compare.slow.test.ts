@@ -1,7 +1,8 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { settingsOf } from "../compare/settings.ts";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
@@ -38,8 +39,7 @@ function captureOutput(): () => string {
 }
 
 async function compare(...flags: string[]) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-compare-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("compare");
   const printed = captureOutput();
   const paths = ["json", "html"].map((kind) => `--${kind}=${join(directory, kind)}`);
   const code = await runCommand(["--no-etcd", "--streams=3", ...SHORT, ...paths, ...flags]);
@@ -104,8 +104,7 @@ it("runs a mix on contenders that differ in server flags", async () => {
 });
 
 it("writes a CPU profile for each contender", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-profiles-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("profiles");
   const flags = ["--engines=memory,memory", "--workloads=put", "--rate=100"];
   await compare(...flags, `--cpu-profile=${directory}`);
   for (const contender of ["kvorum-memory", "kvorum-memory-2"]) {

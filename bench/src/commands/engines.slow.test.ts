@@ -1,9 +1,9 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { readReport } from "../report/read-report.ts";
 import { renderMarkdown, renderText } from "../report/render.ts";
@@ -16,7 +16,7 @@ const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta
 
 /** Starts the bench in a process group of its own, as a shell does. */
 function start(...args: string[]) {
-  const cwd = mkdtempSync(join(tmpdir(), "kvorum-engines-"));
+  const cwd = scratchDirectory("engines");
   const scratch = join(cwd, "scratch");
   mkdirSync(scratch);
   const env = { ...process.env, TMPDIR: scratch };
@@ -27,7 +27,6 @@ function start(...args: string[]) {
   onTestFinished(async () => {
     child.kill("SIGHUP");
     await ended;
-    rmSync(cwd, { recursive: true });
   });
   return {
     ended,

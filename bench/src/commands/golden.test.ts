@@ -1,6 +1,5 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { ComparisonOptions } from "../compare/comparison-session.ts";
 import { runCommand } from "./run-command.ts";
@@ -47,7 +46,7 @@ it.each([
   ["engines", "engines --engines leveldb,lmdb"],
   ["engines-large-values", "engines --engines lmdb --value-size 100000 --rounds 2"],
 ])("%s", async (name, line) => {
-  const [before, directory] = [process.cwd(), mkdtempSync(join(tmpdir(), "kvorum-golden-"))];
+  const [before, directory] = [process.cwd(), scratchDirectory("golden")];
   process.chdir(directory);
   vi.spyOn(console, "log").mockImplementation(() => undefined);
   vi.spyOn(console, "error").mockImplementation(() => undefined);

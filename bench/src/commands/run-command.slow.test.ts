@@ -1,6 +1,6 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { BenchError } from "../bench-error.ts";
 import { makeIdentity } from "../compare/servers/identity.ts";
@@ -28,8 +28,7 @@ async function run(line: string, how: (args: string[]) => unknown = runCommand) 
 }
 
 function scratch(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-command-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("command");
   return directory;
 }
 

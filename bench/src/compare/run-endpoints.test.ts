@@ -1,6 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
 import { findWorkloads } from "../workloads/catalogue.ts";
@@ -11,7 +9,7 @@ import { kvorumTarget } from "./servers/target.ts";
 import { settingsOf } from "./settings.ts";
 
 it("compares running servers, which tell themselves what they use", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-endpoints-"));
+  const directory = scratchDirectory("endpoints");
   const target = await kvorumTarget("memory");
   const host = await startHost(target, { directory, members: 1, identity: undefined });
   try {
@@ -55,6 +53,5 @@ it("compares running servers, which tell themselves what they use", async () => 
     expect(runs).toHaveLength(2);
   } finally {
     await stopHost(host);
-    rmSync(directory, { recursive: true });
   }
 });

@@ -1,9 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Host } from "./servers/host.ts";
 import { signalGroup, spawnGroup, suspendGroup } from "./servers/process-group.ts";
@@ -11,14 +12,13 @@ import { inTurns } from "./turns.ts";
 
 /** A host whose process does background work all the time: it appends to a file. */
 function busyHost(): Host & { workDone(): number } {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-turns-"));
+  const directory = scratchDirectory("turns");
   const file = join(directory, "work");
   writeFileSync(file, "");
   const child = spawnGroup("/bin/sh", ["-c", 'while :; do echo >> "$0"; sleep 0.01; done', file]);
   onTestFinished(async () => {
     signalGroup(child, "SIGKILL");
     await once(child, "close");
-    rmSync(directory, { recursive: true });
   });
   const member = {
     suspend: () => suspendGroup(child),

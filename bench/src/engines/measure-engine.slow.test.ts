@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import {
   type Backend,
@@ -11,7 +10,8 @@ import {
   type ScanBatch,
 } from "@kvorum/backends";
 import { nodeClock } from "@kvorum/base/node";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, it } from "vitest";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
 import { measureEngine } from "./measure-engine.ts";
 import type { StepResult } from "./step.ts";
@@ -24,8 +24,7 @@ type Change = (
 ) => Partial<Backend> | Promise<Partial<Backend>>;
 
 async function measure(change: Change, { persistent = true, entropy = 1, isSteady = false } = {}) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-engines-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("engines");
   const memory = createMemoryEngine(persistent ? { disk: new MemoryDisk() } : {});
   let opening = 0;
   const open = async ({ directory }: OpenOptions): Promise<Backend> => {

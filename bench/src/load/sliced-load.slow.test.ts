@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { startServer } from "../compare/servers/server-process.ts";
 import { kvorumTarget } from "../compare/servers/target.ts";
@@ -11,9 +9,9 @@ import { runSliced } from "./sliced-load.ts";
 import { SLICE_MS } from "./tally.ts";
 
 it("cuts its pauses out of the measured time and the timeline", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "kvorum-slices-"));
+  const dataDir = scratchDirectory("slices");
   const server = await startServer(await kvorumTarget("memory"), { dataDir });
-  onTestFinished(() => server.stop().finally(() => rmSync(dataDir, { recursive: true })));
+  onTestFinished(() => server.stop());
   const endpoints = [server.endpoint];
   const load = { ...DEFAULT_LOAD, endpoints, connections: 2, streams: 3, seconds: 0.3 };
   const pausesMs: number[] = [];

@@ -1,7 +1,7 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { mvccpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
 import { runCommand } from "../commands/run-command.ts";
@@ -27,12 +27,11 @@ import { planWatches } from "./watch-plan.ts";
 let directory: string;
 let file: string;
 beforeEach(() => {
-  directory = fs.mkdtempSync(join(tmpdir(), "kvorum-replay-"));
+  directory = scratchDirectory("replay");
   file = join(directory, "snapshot.db");
 });
 afterEach(() => {
   vi.restoreAllMocks();
-  fs.rmSync(directory, { recursive: true });
 });
 
 /** Saves a snapshot that is compacted after `older`, which must have a revision each. */

@@ -1,7 +1,7 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { describe, expect, it } from "vitest";
 import { baselineFor } from "../commands/measuring/baseline.ts";
 import type { Comparison, RunRecord } from "../compare/run-record.ts";
 import { settingVariables } from "../compare/servers/server-settings.ts";
@@ -138,8 +138,7 @@ describe("a baseline", () => {
     ],
   });
   const gated = (now: Comparison, before = reportOf(STEADY), failBelow = "0.9"): Comparison => {
-    const directory = mkdtempSync(join(tmpdir(), "kvorum-baseline-"));
-    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const directory = scratchDirectory("baseline");
     const baseline = join(directory, "old.json");
     writeFileSync(baseline, `\ufeff${JSON.stringify(before)}\r\n`);
     return baselineFor({ baseline, "fail-below": failBelow }, now)(now);

@@ -2,11 +2,11 @@ import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { etcdserverpb, leasepb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.ts";
 import { runCommand } from "../commands/run-command.ts";
@@ -19,13 +19,12 @@ let directory: string;
 let file: string;
 let scratch: string;
 beforeEach(() => {
-  directory = fs.mkdtempSync(join(tmpdir(), "kvorum-advise-"));
+  directory = scratchDirectory("advise");
   [file, scratch] = [join(directory, "snapshot.db"), join(directory, "scratch")];
   fs.mkdirSync(scratch);
 });
 afterEach(() => {
   vi.restoreAllMocks();
-  fs.rmSync(directory, { recursive: true });
 });
 
 const save = (changes: readonly Change[], others?: Records) => saveSnapshot(file, changes, others);

@@ -1,12 +1,11 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Client, credentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { reserveUrl } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "./embed.ts";
 
@@ -16,7 +15,7 @@ afterEach(() => {
 });
 
 function scratch(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-embed-"));
+  const directory = scratchDirectory("embed");
   directories.push(directory);
   return join(directory, "data");
 }

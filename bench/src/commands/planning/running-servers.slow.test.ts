@@ -1,10 +1,10 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { etcdserverpb } from "@kvorum/api";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { startServer } from "../../compare/servers/server-process.ts";
 import { kvorumTarget } from "../../compare/servers/target.ts";
@@ -16,8 +16,7 @@ import { RpcClient } from "../../workloads/rpc-client.ts";
 import { runCommand } from "../run-command.ts";
 
 async function start(env = {}) {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-load-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("load");
   const target = await kvorumTarget("memory");
   const server = await startServer(
     { ...target, env: { ...target.env, ...env } },

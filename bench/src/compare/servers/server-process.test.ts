@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished } from "vitest";
 import { freeAddresses } from "./addresses.ts";
 import { startMembers } from "./host.ts";
@@ -11,8 +10,7 @@ import { kvorumTarget } from "./target.ts";
 const TAKEN = /EADDRINUSE|address already in use/i;
 
 function scratch(): string {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-ports-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("ports");
   return directory;
 }
 

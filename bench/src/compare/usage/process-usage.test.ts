@@ -4,20 +4,20 @@ import {
   fdatasyncSync,
   linkSync,
   mkdirSync,
-  mkdtempSync,
   openSync,
   rmSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { devNull, tmpdir } from "node:os";
+import { devNull } from "node:os";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { directoryBytes, processUsage, usedBetween } from "./process-usage.ts";
 
 test("pages that are written anew count as what they are", ({ skip }) => {
   skip(!existsSync("/proc/self/io"), "this system does not count what a process writes");
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-usage-"));
+  const directory = scratchDirectory("usage");
   const file = openSync(join(directory, "file"), "w");
   writeSync(file, Buffer.alloc(8 << 20, 1));
   fdatasyncSync(file);
@@ -46,7 +46,7 @@ test("what a run wrote does not depend on the runs before it", () => {
 });
 
 test("a file with two names occupies its disk once", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-usage-"));
+  const directory = scratchDirectory("usage");
   writeFileSync(join(directory, "table"), Buffer.alloc(100_000, 1));
   const alone = directoryBytes(directory);
   mkdirSync(join(directory, "links"));

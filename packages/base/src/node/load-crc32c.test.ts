@@ -1,12 +1,11 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import zlib from "node:zlib";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
+import { scratchDirectory } from "../testing/index.ts";
 import { loadCrc32c } from "./load-crc32c.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "kvorum-crc-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = scratchDirectory("crc");
 
 test.each([
   ["an old x64", "processor\t: 0\nflags\t\t: fpu sse sse2 pni popcnt sse4a\n"],

@@ -1,7 +1,7 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { assertRecords, collectNow, Model, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defineEngine } from "../../define/define-engine.ts";
@@ -17,8 +17,7 @@ const byLibrary = (name: string) =>
   fileURLToPath(new URL(`../../engines/${name}/by-library.ts`, import.meta.url));
 
 function newDirectory(): string {
-  const parent = mkdtempSync(join(tmpdir(), "kvorum-values-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = scratchDirectory("values");
   return join(parent, "store");
 }
 

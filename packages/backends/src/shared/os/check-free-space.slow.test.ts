@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
@@ -14,8 +14,7 @@ test.for([
   ["leveldb", 2 << 20],
   ["sqlite", 1 << 20],
 ] as const)("%s is not defragmented with %d bytes free, and goes on", async ([name, free], t) => {
-  const disk = mkdtempSync(join(tmpdir(), "kvorum-room-"));
-  onTestFinished(() => rmSync(disk, { recursive: true }));
+  const disk = scratchDirectory("room");
   try {
     execFileSync("mount", ["-t", "tmpfs", "-o", "size=80m", "tmpfs", disk]);
   } catch (error) {

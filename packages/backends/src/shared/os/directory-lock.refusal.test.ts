@@ -1,7 +1,5 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test, vi } from "vitest";
 import { lockDirectory } from "./directory-lock.ts";
 
 vi.mock("./load-try-lock.ts", () => ({
@@ -11,8 +9,7 @@ vi.mock("./load-try-lock.ts", () => ({
 }));
 
 test("a file system without locks is named as the cause", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-lock-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("lock");
   await expect(lockDirectory(directory)).rejects.toThrow(
     /lock can't be locked \(invalid argument\): .* give a directory on another one/,
   );

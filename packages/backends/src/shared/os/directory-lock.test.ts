@@ -1,9 +1,9 @@
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { closeSync, mkdtempSync, openSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { closeSync, openSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { beforeEach, expect, test } from "vitest";
 import { lockDirectory } from "./directory-lock.ts";
 import { loadTryLock } from "./load-try-lock.ts";
 
@@ -12,10 +12,9 @@ let parent: string;
 let directory: string;
 
 beforeEach(() => {
-  parent = mkdtempSync(join(tmpdir(), "kvorum-lock-"));
+  parent = scratchDirectory("lock");
   directory = join(parent, "data");
 });
-afterEach(() => rmSync(parent, { recursive: true }));
 
 test("a directory is locked once, also within one process", async () => {
   const lock = await lockDirectory(directory);

@@ -1,7 +1,7 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { expect, test, vi } from "vitest";
 import { createMappedFile } from "./mapped-file.ts";
 
 vi.mock("node:fs", async (original) => ({
@@ -12,8 +12,7 @@ vi.mock("node:fs", async (original) => ({
 }));
 
 test("a new file is written whole and an old one is kept, on a file system of unknown type", () => {
-  const directory = mkdtempSync(join(tmpdir(), "kvorum-mapped-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = scratchDirectory("mapped");
   const path = join(directory, "lock");
   createMappedFile(path, 10_000);
   expect(readFileSync(path)).toEqual(Buffer.alloc(10_000));

@@ -1,1 +1,0 @@
-export { removeScratch, scratchDirectory } from "@kvorum/base/testing";
