@@ -204,7 +204,7 @@ test.each([
   await (await startEmbedded({ dataDir })).stop();
 });
 
-test("a callback for the log that throws holds up neither start nor stop", async () => {
+test("a log callback that throws holds up neither start nor stop", async () => {
   const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
   onTestFinished(() => warned.mockRestore());
   const onLogLine = () => {
@@ -214,7 +214,7 @@ test("a callback for the log that throws holds up neither start nor stop", async
   expect(warned.mock.calls).toEqual([["Kvorum's onLogLine threw: closed"]]);
 });
 
-test("a log of its own serves one member, from its first start on", async () => {
+test("a separate WAL directory belongs to one member, from its first start on", async () => {
   const [dataDir, other, flags] = [scratch(), scratch(), { "wal-dir": scratch() }];
   await (await startEmbedded({ dataDir: other })).stop();
   for (let start = 0; start < 2; start++) {
@@ -224,7 +224,7 @@ test("a log of its own serves one member, from its first start on", async () => 
   }
 });
 
-test("a log in the directory of a member that runs is not taken", async () => {
+test("a WAL in the directory of a running member is refused", async () => {
   const [dataDir, other] = [scratch(), scratch()];
   await (await startEmbedded({ dataDir: other })).stop();
   const server = await startEmbedded({ dataDir });
@@ -246,7 +246,7 @@ test("of two members that make the same log at once one is refused before it beg
 const MODULE = JSON.stringify(new URL("./embed.ts", import.meta.url).href);
 const run = (...args: string[]) => execFileSync(process.execPath, args, { encoding: "utf8" });
 
-test("a program that is given as a text has the threads of its engine", () => {
+test("a program that is passed as text can start the threads of its engine", () => {
   const program = `import { startEmbedded } from ${MODULE};
     const server = await startEmbedded({ backend: "sqlite", dataDir: ${JSON.stringify(scratch())} });
     await server.stop();

@@ -49,7 +49,7 @@ test("parts are made in order, each when the one before it has nearly left", () 
   expect(made).toEqual([0, 1, 2]);
 });
 
-test("shared room that becomes free is offered once, and comes back from closed streams", () => {
+test("free shared budget is offered once, and is reclaimed from closed streams", () => {
   const { parts, streams, woken, queued, clock } = lineOf(10);
   queued.bytes -= 3 * PART;
   clock.advance(5 * portions.stalledMs);
@@ -67,7 +67,7 @@ test("the last of a thousand streams is reached though its client reads none of 
   expect(made).toHaveLength(1_000);
 });
 
-test("a call that failed while it waited passes its place on", () => {
+test("a call that failed while it waited passes its slot on", () => {
   const { parts, streams, made, check } = lineOf(3);
   Object.assign(streams[1]!, { ended: true, onDrain: undefined });
   parts.remove(streams[0]!);
@@ -75,7 +75,7 @@ test("a call that failed while it waited passes its place on", () => {
   expect(made).toEqual([0, 2]);
 });
 
-test("the last call gives its room back if it fails before it asks again", () => {
+test("the last call frees its budget if it fails before it asks again", () => {
   const { parts, streams, queued, clock } = lineOf(2);
   parts.remove(streams[0]!);
   parts.look(false);

@@ -50,7 +50,7 @@ test("beyond the hard limit a long response fails alone, and a client that reads
   expect((await client.trailers(9)).get("grpc-status")).toBe("0");
 });
 
-test("one that takes nothing for long is closed", async () => {
+test("a client that reads nothing for long is closed", async () => {
   await outwait();
   expect(await client.goAway()).toMatchObject({ errorCode: ErrorCode.ENHANCE_YOUR_CALM });
 });

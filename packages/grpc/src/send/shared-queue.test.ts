@@ -45,7 +45,7 @@ test.each(["reads", "leaves"])("portions are short until a slow client %s", asyn
   await vi.waitFor(() => expect(seen()).toEqual(before));
 });
 
-test("responses in pieces take room from their start, once, and until their end", async () => {
+test("chunked responses take their budget once, from their start to their end", async () => {
   const { client, first, second, sendBuffer } = await stalled();
   second.respondInPieces!(100 * MIB).writePieces([Buffer.alloc(7 * MIB)]);
   expect(sendBuffer.isShort).toBe(false);

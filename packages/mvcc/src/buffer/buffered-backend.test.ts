@@ -274,7 +274,7 @@ test("a flush during a commit waits for the next one", async () => {
   expect(get(store, "b")).toBe("1");
 });
 
-test("a fault is told once and fails flushes before and after", async () => {
+test("a fault is reported once, and fails earlier and later flushes", async () => {
   const store = open();
   put(store, "a", "1");
   const first = store.flush();
@@ -406,7 +406,7 @@ test("close commits what is buffered", async () => {
   await expect(store.flush()).rejects.toMatchObject({ code: "CLOSED" });
 });
 
-test("close gives the engine free when its last commit fails", async () => {
+test("close releases the engine when its last commit fails", async () => {
   const store = open();
   put(store, "a", "1");
   const closed = store.close();

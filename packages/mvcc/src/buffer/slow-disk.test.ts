@@ -23,7 +23,7 @@ afterEach(async () => {
   await opened.close();
 });
 
-test("a page of a list gives others a turn while it waits for the disk", async () => {
+test("a page of a list yields to other work while it waits for the disk", async () => {
   const pending = opened.store.range(ALL);
   expect(reads()).toBe(50);
   expect((await pending).kvs.map((kv) => plain(kv).key)).toEqual(KEYS);

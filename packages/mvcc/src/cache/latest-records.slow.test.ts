@@ -114,7 +114,7 @@ function put(cache: LatestRecords, key: Buffer, record: Buffer, entry?: number):
   cache.putSought(key, placeOf(record), entry);
 }
 
-test("holds a large value from its first read on, and before that only the way into the index", () => {
+test("caches a large value from its first read, and before that only its index entry", () => {
   const cache = new LatestRecords(100_000);
   const key = Buffer.from("key");
   const entry = -2;

@@ -124,7 +124,7 @@ test("scans over more than fits keep what they found room for, but not for ever"
   expect(cache.get(500, 0)?.[0]).toBe(7);
 });
 
-test("a look at what was committed last keeps no copy", () => {
+test("a lookup in the last commit keeps no copy", () => {
   const cache = cacheOf(100 * COST);
   cache.takeOver(generation(2, 1));
   expect([cache.has(2, 0), cache.has(2, 1), cache.has(3, 0)]).toEqual([true, false, false]);

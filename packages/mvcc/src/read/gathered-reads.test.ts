@@ -121,7 +121,7 @@ function hasValue(i: number): etcdserverpb.Compare {
   return etcdserverpb.Compare.create({ key: Buffer.from(keyOf(i)), target, targetUnion });
 }
 
-test("a store is closed behind them", async () => {
+test("a store is closed only after its waiting reads", async () => {
   const order: string[] = [];
   const reading = read(keyOf(5)).then(() => order.push("read"));
   await opened.store.close().then(() => order.push("closed"));
@@ -149,14 +149,17 @@ test.each([
   ["by revisions", { sortTarget: MOD, limit: 300 }, 300],
   ["by values", { sortTarget: VALUE, sortOrder: DESCEND, limit: 1 }, KEYS],
   ["with a filter", { minModRevision: 102 }, KEYS - 100],
-])("so does a range %s, within a transaction too", (_, options, count) => {
-  const range = rangeOf({ key: keyOf(0), rangeEnd: "l" }, options);
-  opened.store.readTxn(txnOf([op.range(range)]));
-  expect(new Set(fetched.flat()).size).toBe(count);
-  expect(readUnfetched).toEqual([]);
-});
+])(
+  "a range %s fetches only the records that it reads, within a transaction too",
+  (_, options, count) => {
+    const range = rangeOf({ key: keyOf(0), rangeEnd: "l" }, options);
+    opened.store.readTxn(txnOf([op.range(range)]));
+    expect(new Set(fetched.flat()).size).toBe(count);
+    expect(readUnfetched).toEqual([]);
+  },
+);
 
-test("so does a compare of many values", () => {
+test("a compare of many values fetches only the records that it reads", () => {
   const { key, rangeEnd } = rangeOf({ key: keyOf(0), rangeEnd: "l" });
   const targetUnion = { $case: "value", value: Buffer.from("value") } as const;
   const target = etcdserverpb.Compare_CompareTarget.VALUE;

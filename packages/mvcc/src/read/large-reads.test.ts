@@ -41,7 +41,7 @@ test("large reads go on one at a time, and hold up no small one", async () => {
   expect(ended).toEqual(["gone", "range", "txn"]);
 });
 
-test("a read that has become small again gives up its place", () => {
+test("a read that has become small again frees its slot", () => {
   const reads = new LargeReads(10, new SimulatedClock());
   const both = [{ heldBytes: 11 }, { heldBytes: 11 }];
   expect(both.map((read) => reads.admits(read))).toEqual([true, false]);

@@ -31,7 +31,7 @@ async function slowStore({ valueBytes = 10, hasOtherClients = true } = {}) {
   return { store, buffered, turns };
 }
 
-test("a page is read in short pieces, at the revision at which it began", async () => {
+test("a page is read in short slices, at the revision at which it began", async () => {
   const { store, turns } = await slowStore();
   const page = store.range(rangeOf(ALL), SHARING);
   store.put(putOf("k99", "later"));
@@ -53,7 +53,7 @@ test("pages are read at once until another client writes", async () => {
   await expect(store.range(rangeOf(ALL), SHARING)).resolves.toMatchObject({ count: 500 });
 });
 
-test("a page that began in pieces goes on so when more reads arrive", async () => {
+test("a page that began in slices stays sliced when more reads arrive", async () => {
   const { store, turns } = await slowStore();
   const reader = { ...SHARING };
   const page = store.range(rangeOf(ALL), reader);
@@ -62,7 +62,7 @@ test("a page that began in pieces goes on so when more reads arrive", async () =
   expect(Math.max(...turns)).toBe(10);
 });
 
-test.each([0, 1, 2, 3, 4])("pieces change no response with sort target %i", async (sortTarget) => {
+test.each([0, 1, 2, 3, 4])("slices change no response with sort target %i", async (sortTarget) => {
   const { store } = await slowStore();
   for (const sortOrder of [0, 1, 2]) {
     for (const more of [
@@ -85,7 +85,7 @@ test.each([
   { isCold: false, chunk: 14, batch: 14 },
   { isCold: true, chunk: 40, batch: 53 },
 ])(
-  "chunks and batches end with their share, unless cold: $isCold",
+  "chunks and batches end with their time slice, unless cold: $isCold",
   async ({ isCold, chunk, batch }) => {
     const { store, buffered } = await slowStore({ valueBytes: 20_000 });
     vi.spyOn(buffered, "isCold", "get").mockReturnValue(isCold);

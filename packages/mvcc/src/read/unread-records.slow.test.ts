@@ -89,7 +89,7 @@ test("a compaction that takes none of its records lets a response end", async ()
   expect(isSame([...kvs, ...first, ...[...batches].flat()], whole.kvs)).toBe(true);
 });
 
-test("one that takes a record of it fails it", async () => {
+test("a compaction that removes a record of a response fails that response", async () => {
   const { store } = opened;
   const batches = (await begin()).unread!.batches();
   batches.next();
@@ -215,7 +215,7 @@ test("a deletion reads only the first of its old values", async () => {
   expect(isSame(lists[0]!.whole, before.kvs)).toBe(true);
 });
 
-test("the operations of a transaction share the room, and each sees those before it", async () => {
+test("the operations of a transaction share one budget, and each sees those before it", async () => {
   const { kvs } = await opened.store.range(requestOf());
   const single = op.range(rangeOf({ key: "k101" }));
   const lists = listsOf(
@@ -240,7 +240,7 @@ test("the operations of a transaction share the room, and each sees those before
   expect([created, written!.map(plain), gone]).toMatchObject([[], [{ value: "new" }], []]);
 });
 
-test("so do the single keys of one that only reads", () => {
+test("the single keys of a read-only transaction share one budget", () => {
   const request = rangeOf({ key: "k107" });
   const lists = listsOf(opened.store.readTxn(txnOf(Array(500).fill(op.range(request)))));
   expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + LONGEST);

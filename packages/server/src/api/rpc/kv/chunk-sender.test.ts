@@ -66,7 +66,7 @@ test("few sort at a time, and a stream that does not sort passes those that wait
   expect(seen.open).toBe(0);
 });
 
-test("streams that nobody reads hold no place, and their revision only until they end", async () => {
+test("streams that nobody reads hold no slot, and their revision only until they end", async () => {
   const { seen, stream, streams } = member();
   const stalled = streams(40, { sortSteps: 2, isRead: false });
   expect(await stream({ sortSteps: 50 }).done).toEqual([0, 1, 2]);

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.ts";
 import { StoreRead } from "./store-read.ts";
 
-test("only the first reads under way share their turns, so that places stay free", () => {
+test("only the first reads in flight are time-sliced, so that slots stay free", () => {
   const readQueue = new WorkQueue("reads", new SimulatedClock());
   const options = { readQueue, opened: {}, identities: { areNeeded: false } };
   const shares: boolean[] = [];
