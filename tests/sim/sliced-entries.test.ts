@@ -15,7 +15,7 @@ import { FakeOutput } from "../../packages/mvcc/src/watch/testing/fake-output.ts
 import { createRequest } from "../../packages/mvcc/src/watch/testing/requests.ts";
 import { historyOf } from "../../packages/server/src/boot/open-history.ts";
 import { encodeHistory } from "../../packages/server/src/data-dir/history/history.ts";
-import { readPosition, writePosition } from "../../packages/server/src/data-dir/position.ts";
+import { readPosition, writePosition } from "../../packages/server/src/data-dir/stores/position.ts";
 import { Cluster } from "../../packages/server/src/shared/cluster/cluster.ts";
 import { Applier } from "../../packages/server/src/state-machine/apply/applier.ts";
 import { ApplyLoop } from "../../packages/server/src/state-machine/apply/apply-loop.ts";

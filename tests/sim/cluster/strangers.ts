@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { ApiError, etcdserverpb } from "@kvorum/api";
 import { pause } from "@kvorum/base";
 import { MessageType } from "@kvorum/raft";
-import { readEngineFile } from "../../../packages/server/src/data-dir/engine-file.ts";
+import { readEngineFile } from "../../../packages/server/src/data-dir/stores/engine-file.ts";
 import { PATHS } from "../../support/simulated-member.ts";
 import { putOf } from "./clients.ts";
 import type { Faults } from "./faults.ts";

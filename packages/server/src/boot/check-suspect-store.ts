@@ -2,13 +2,13 @@
 
 import { messageOf, REPAIR_MEMBER } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
+import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.ts";
+import { StorageError } from "../data-dir/storage-error.ts";
 import {
   type CorruptionNote,
   readCorruptionNote,
   removeCorruptionNote,
-} from "../data-dir/corruption-note.ts";
-import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.ts";
-import { StorageError } from "../data-dir/storage-error.ts";
+} from "../data-dir/stores/corruption-note.ts";
 import type { MemberOptions } from "./member-options.ts";
 import type { OpenedDisk } from "./open-disk.ts";
 

@@ -12,9 +12,9 @@ import {
 import type { DataDirPaths } from "../data-dir/data-dir-paths.ts";
 import { memberPath } from "../data-dir/data-dir-paths.ts";
 import { HistoryBuilder } from "../data-dir/history/history.ts";
-import type { Position } from "../data-dir/position.ts";
 import { jumpAt } from "../data-dir/revision-jump.ts";
 import { StorageError } from "../data-dir/storage-error.ts";
+import type { Position } from "../data-dir/stores/position.ts";
 import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.ts";
 import { promotionOf } from "../replication/membership/promotion.ts";

@@ -6,7 +6,7 @@ import { nodeFileSystem } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeEach, describe, expect, test } from "vitest";
 import { storeName } from "../data-dir/data-dir-paths.ts";
-import { writePosition } from "../data-dir/position.ts";
+import { writePosition } from "../data-dir/stores/position.ts";
 import { segmentName } from "../data-dir/wal/segment-name.ts";
 import { makeEntries } from "../data-dir/wal/test-support.ts";
 import { recordingLogger } from "../shared/observe/testing/recording-logger.ts";

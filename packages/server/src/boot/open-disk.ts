@@ -2,16 +2,16 @@
 // the WAL, judge, act.
 import { type Backend, COMPRESSED_FORMAT_VERSION, loadZstd } from "@kvorum/backends";
 import { hexId, type LogIndex, utf8, withoutRemedy } from "@kvorum/base";
-import { readCorruptionNote } from "../data-dir/corruption-note.ts";
 import { type DataDir, openDataDir } from "../data-dir/data-dir.ts";
-import { storedEngineOf } from "../data-dir/engine-file.ts";
 import { judge, refuseLostWal, type Verdict } from "../data-dir/judge/judge.ts";
 import { summarizeWal, type WalSummary } from "../data-dir/judge/wal-summary.ts";
-import { keepOldStore, oldStorePath } from "../data-dir/old-stores.ts";
-import { type Position, readPosition } from "../data-dir/position.ts";
-import { removeStore } from "../data-dir/remove-store.ts";
 import { StorageError } from "../data-dir/storage-error.ts";
-import { filesOfStore, refuseUnnamedStore } from "../data-dir/unnamed-stores.ts";
+import { readCorruptionNote } from "../data-dir/stores/corruption-note.ts";
+import { storedEngineOf } from "../data-dir/stores/engine-file.ts";
+import { keepOldStore, oldStorePath } from "../data-dir/stores/old-stores.ts";
+import { type Position, readPosition } from "../data-dir/stores/position.ts";
+import { removeStore } from "../data-dir/stores/remove-store.ts";
+import { filesOfStore, refuseUnnamedStore } from "../data-dir/stores/unnamed-stores.ts";
 import { secureLog } from "../data-dir/wal/secure-log.ts";
 import {
   createJoiningRaftLog,

@@ -4,8 +4,8 @@ import type { LogIndex, MainRevision, MemberId } from "@kvorum/base";
 import type { AppliedHistory } from "../data-dir/history/applied-history.ts";
 import { encodeHistory } from "../data-dir/history/history.ts";
 import { readJoinNote } from "../data-dir/join-note.ts";
-import { type Position, writePosition } from "../data-dir/position.ts";
 import { readJumpMark } from "../data-dir/revision-jump.ts";
+import { type Position, writePosition } from "../data-dir/stores/position.ts";
 import { checkBeforeServing } from "../replication/consistency/check-before-serving.ts";
 import { Cluster } from "../shared/cluster/cluster.ts";
 import {

@@ -6,8 +6,8 @@ import { asBuffer, syncNames } from "@kvorum/base";
 import { checkStore } from "@kvorum/mvcc";
 import { readStoredHistory } from "../data-dir/history/history.ts";
 import { EMPTY_STORE, type StoreSummary } from "../data-dir/judge/judge.ts";
-import { readPosition } from "../data-dir/position.ts";
-import { filesOfStore } from "../data-dir/unnamed-stores.ts";
+import { readPosition } from "../data-dir/stores/position.ts";
+import { filesOfStore } from "../data-dir/stores/unnamed-stores.ts";
 import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
 import type { InstallContext } from "../state-machine/store/install-snapshot.ts";
 

@@ -9,8 +9,8 @@ import {
   readReceivedMarks,
   receivedDatabasePath,
   removeMark,
-} from "../data-dir/received-marks.ts";
-import { findLeftovers } from "../data-dir/unnamed-stores.ts";
+} from "../data-dir/stores/received-marks.ts";
+import { findLeftovers } from "../data-dir/stores/unnamed-stores.ts";
 import { readValidSnapshots } from "../data-dir/wal/read-wal.ts";
 import type { MemberOptions } from "./member-options.ts";
 

@@ -1,8 +1,8 @@
 import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "./data-dir.ts";
-import { StagedStore } from "./staged-store.ts";
-import { readStoredEngine } from "./stored-engine.ts";
+import { StagedStore } from "./stores/staged-store.ts";
+import { readStoredEngine } from "./stores/stored-engine.ts";
 import { createWal } from "./wal/test-support.ts";
 
 const DATA_DIR = "/data";

@@ -10,17 +10,17 @@ import {
   memberPath,
   pathWithin,
 } from "./data-dir-paths.ts";
+import { keepEtcdOut, refuseForeignData } from "./foreign-data.ts";
+import { fromSystemError, StorageError } from "./storage-error.ts";
 import {
   type EngineFile,
   readEngineFile,
   type StoredEngine,
   writeEngineFile,
-} from "./engine-file.ts";
-import { keepEtcdOut, refuseForeignData } from "./foreign-data.ts";
-import { missingEngineFile } from "./missing-engine-file.ts";
-import { fromSystemError, StorageError } from "./storage-error.ts";
+} from "./stores/engine-file.ts";
+import { missingEngineFile } from "./stores/missing-engine-file.ts";
+import { filesOfStore, refuseUnnamedStore } from "./stores/unnamed-stores.ts";
 import { refuseUnfinishedRestore } from "./unfinished-restore.ts";
-import { filesOfStore, refuseUnnamedStore } from "./unnamed-stores.ts";
 import { hasWal } from "./wal/read-wal.ts";
 
 /** A data directory that this process has locked. */

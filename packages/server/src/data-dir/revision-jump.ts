@@ -11,8 +11,8 @@ import type { raftinternalpb } from "@kvorum/api";
 import { bigintToBytes, type FileSystem, type MainRevision, utf8, utf8Text } from "@kvorum/base";
 import { storedNumber } from "@kvorum/mvcc";
 import { type DataDirPaths, memberPath } from "./data-dir-paths.ts";
-import type { Get } from "./position.ts";
 import { StorageError } from "./storage-error.ts";
+import type { Get } from "./stores/position.ts";
 
 export type RevisionJump = raftinternalpb.RevisionJump;
 

@@ -2,7 +2,7 @@ import type { historypb } from "@kvorum/api";
 import type { Clock, LogIndex, MainRevision } from "@kvorum/base";
 import { RecordSum } from "@kvorum/mvcc";
 import type { Entry } from "@kvorum/raft";
-import type { Position } from "../position.ts";
+import type { Position } from "../stores/position.ts";
 import { type Epoch, type History, HistoryBuilder, type Origin } from "./history.ts";
 import { type EpochStore, keepEpoch } from "./older-epochs.ts";
 

@@ -13,7 +13,7 @@ import { decodeProposal, historypb } from "@kvorum/api";
 import type { LogIndex } from "@kvorum/base";
 import { decodeStored } from "@kvorum/mvcc";
 import { decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
-import { type Get, type Position, readHistoryBytes, readPosition } from "../position.ts";
+import { type Get, type Position, readHistoryBytes, readPosition } from "../stores/position.ts";
 import { FOUNDING_TERM } from "../wal/records.ts";
 
 export type History = historypb.History;

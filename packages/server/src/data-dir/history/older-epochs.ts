@@ -6,7 +6,7 @@
 // tells it from a record that a restore has brought along from another history.
 import { utf8 } from "@kvorum/base";
 import type { BufferedStore } from "@kvorum/mvcc";
-import type { Get } from "../position.ts";
+import type { Get } from "../stores/position.ts";
 import { decodeHistory, EPOCHS_MAX, type Epoch, encodeHistory, type History } from "./history.ts";
 
 const KEY = utf8("olderEpochs");

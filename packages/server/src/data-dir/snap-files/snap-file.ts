@@ -1,8 +1,8 @@
 import { WireError, WireReader } from "@kvorum/api";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Snapshot, SnapshotMetadata } from "@kvorum/raft";
-import { decodeConfState, encodeConfState } from "../conf-state.ts";
-import { MessageWriter } from "../message-writer.ts";
+import { decodeConfState, encodeConfState } from "../codec/conf-state.ts";
+import { MessageWriter } from "../codec/message-writer.ts";
 import { StorageError } from "../storage-error.ts";
 
 const NO_BYTES = Buffer.alloc(0);

@@ -9,8 +9,8 @@ import { parseListenUrls } from "../../shared/config/listen-url.ts";
 import { findUrlMismatch } from "../../shared/discovery/url-mismatch.ts";
 import { dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.ts";
 import { StorageError } from "../storage-error.ts";
+import { LOST_AND_FOUND } from "../stores/unnamed-stores.ts";
 import { unfinishedRestore } from "../unfinished-restore.ts";
-import { LOST_AND_FOUND } from "../unnamed-stores.ts";
 import { isNoLogData } from "../wal/open-log.ts";
 import type { SnapshotProgress } from "./save-snapshot.ts";
 

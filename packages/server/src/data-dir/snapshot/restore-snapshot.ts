@@ -18,11 +18,11 @@ import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@k
 import { memberToJson } from "../../shared/cluster/cluster-member.ts";
 import { type DataDir, openDataDir } from "../data-dir.ts";
 import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.ts";
-import { storedEngineOf } from "../engine-file.ts";
-import { writePosition } from "../position.ts";
 import { writeJumpMark } from "../revision-jump.ts";
 import { SnapStore } from "../snap-files/snap-store.ts";
 import { StorageError } from "../storage-error.ts";
+import { storedEngineOf } from "../stores/engine-file.ts";
+import { writePosition } from "../stores/position.ts";
 import { hasWal } from "../wal/read-wal.ts";
 import { FOUNDING_TERM } from "../wal/records.ts";
 import { segmentName } from "../wal/segment-name.ts";

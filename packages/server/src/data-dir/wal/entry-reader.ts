@@ -3,7 +3,7 @@ import { WireError, WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import type { Entry } from "@kvorum/raft";
-import { decodeEntry } from "../decode-entry.ts";
+import { decodeEntry } from "../codec/decode-entry.ts";
 import { fromSystemError, StorageError } from "../storage-error.ts";
 import { FrameReader } from "./frame-reader.ts";
 import { listSegments } from "./read-wal.ts";

@@ -6,7 +6,7 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { findEtcd } from "../../testing/find-etcd.ts";
-import { decodeEntry } from "../decode-entry.ts";
+import { decodeEntry } from "../codec/decode-entry.ts";
 import { decodeMembership } from "../snap-files/membership-json.ts";
 import { SnapStore } from "../snap-files/snap-store.ts";
 import { readValidSnapshots, readWal } from "./read-wal.ts";

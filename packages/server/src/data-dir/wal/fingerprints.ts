@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import { EntryType } from "@kvorum/raft";
-import { decodeEntry } from "../decode-entry.ts";
+import { decodeEntry } from "../codec/decode-entry.ts";
 import { listSegments } from "./read-wal.ts";
 import { decodeHardState, RecordType } from "./records.ts";
 import { scanSegments } from "./scan.ts";

@@ -3,7 +3,7 @@ import { createPrng } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
-import { MessageWriter } from "../message-writer.ts";
+import { MessageWriter } from "../codec/message-writer.ts";
 import { StorageError } from "../storage-error.ts";
 import { EntryReader } from "./entry-reader.ts";
 import { listSegments, readValidSnapshots, readWal } from "./read-wal.ts";

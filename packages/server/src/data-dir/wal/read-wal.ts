@@ -1,7 +1,7 @@
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex, Term } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
-import { decodeEntry } from "../decode-entry.ts";
+import { decodeEntry } from "../codec/decode-entry.ts";
 import { fromSystemError, StorageError } from "../storage-error.ts";
 import { LoadedEntries, type LoadingBound } from "./loaded-entries.ts";
 import {

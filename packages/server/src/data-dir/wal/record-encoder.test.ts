@@ -4,7 +4,7 @@ import { extendCrc32c } from "@kvorum/base/checksum";
 import { testSeed } from "@kvorum/base/testing";
 import type { Entry } from "@kvorum/raft";
 import { describe, expect, test } from "vitest";
-import { decodeEntry } from "../decode-entry.ts";
+import { decodeEntry } from "../codec/decode-entry.ts";
 import { BORROWED_BYTES_MIN } from "../limits.ts";
 import { RecordEncoder } from "./record-encoder.ts";
 import {

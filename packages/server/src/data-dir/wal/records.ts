@@ -1,8 +1,8 @@
 import { WireReader } from "@kvorum/api";
 import type { ClusterId, LogIndex, MemberId, Term } from "@kvorum/base";
 import type { ConfState, HardState } from "@kvorum/raft";
-import { decodeConfState, encodeConfState } from "../conf-state.ts";
-import { MessageWriter } from "../message-writer.ts";
+import { decodeConfState, encodeConfState } from "../codec/conf-state.ts";
+import { MessageWriter } from "../codec/message-writer.ts";
 
 /**
  * The records of the WAL. A frame on disk:

@@ -11,14 +11,14 @@ import { readBoltFile } from "@kvorum/backends/boltfile";
 import { type LogIndex, messageOf, shellWord } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.ts";
-import { storedEngineOf } from "../../data-dir/engine-file.ts";
 import {
   etcdDatabasePath,
   hasEtcdDatabase,
   refuseCopiedBack,
 } from "../../data-dir/foreign-data.ts";
-import { StagedStore } from "../../data-dir/staged-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import { storedEngineOf } from "../../data-dir/stores/engine-file.ts";
+import { StagedStore } from "../../data-dir/stores/staged-store.ts";
 import { hasWal, listSegments } from "../../data-dir/wal/read-wal.ts";
 import type { Conversion } from "../convert/conversion.ts";
 import { refuseVolatile } from "../convert/convert-data-dir.ts";

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { type MemoryFileSystem, utf8 } from "@kvorum/base";
 import { EntryType } from "@kvorum/raft";
 import { describe, expect, test, vi } from "vitest";
-import { MessageWriter } from "../../data-dir/message-writer.ts";
+import { MessageWriter } from "../../data-dir/codec/message-writer.ts";
 import { encodeMembership } from "../../data-dir/snap-files/membership-json.ts";
 import { encodeSnapFile } from "../../data-dir/snap-files/snap-file.ts";
 import { snapName } from "../../data-dir/snap-files/snap-store.ts";

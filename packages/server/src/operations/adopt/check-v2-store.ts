@@ -5,10 +5,10 @@ import { messageOf } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { bySnapshot, etcdDatabasePath } from "../../data-dir/foreign-data.ts";
-import type { Position } from "../../data-dir/position.ts";
 import { decodeStore, type SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
 import { type LoadedSnap, SnapStore, snapName } from "../../data-dir/snap-files/snap-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import type { Position } from "../../data-dir/stores/position.ts";
 import { readValidSnapshots } from "../../data-dir/wal/read-wal.ts";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.ts";
 

@@ -18,7 +18,7 @@ import { hasEtcdDatabase, refuseCopiedBack } from "../../data-dir/foreign-data.t
 import { refusePendingJump } from "../../data-dir/revision-jump.ts";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
-import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import { findLeftovers } from "../../data-dir/stores/unnamed-stores.ts";
 import { rewriteWal } from "../../data-dir/wal/rewrite-wal.ts";
 import type { OpenedRaftLog } from "../../replication/consensus/log/open-raft-log.ts";
 import { confStateOf } from "../../replication/consensus/open-raft-node.ts";

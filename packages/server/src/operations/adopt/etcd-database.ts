@@ -4,8 +4,8 @@ import { scanWithoutDigest } from "@kvorum/backends/digest";
 import type { File, FileSystem } from "@kvorum/base";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { etcdDatabasePath } from "../../data-dir/foreign-data.ts";
-import { receivedDatabasePath } from "../../data-dir/received-marks.ts";
 import { countableRevisionOf } from "../../data-dir/snapshot/import-bolt.ts";
+import { receivedDatabasePath } from "../../data-dir/stores/received-marks.ts";
 import { readValidSnapshots } from "../../data-dir/wal/read-wal.ts";
 import { readStoreState, type StoreState } from "./store-state.ts";
 

@@ -11,7 +11,7 @@ import { type FileSystem, systemCode } from "@kvorum/base";
 import { type DataDirPaths, memberPath, pathWithin } from "../../data-dir/data-dir-paths.ts";
 import { etcdDatabasePath, NO_LINK_CODES } from "../../data-dir/foreign-data.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
-import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import { findLeftovers } from "../../data-dir/stores/unnamed-stores.ts";
 
 /** @returns the path that holds the kept database's bytes; undefined if there is none */
 export async function findKeptDatabase(

@@ -7,7 +7,7 @@ import {
   type WalLocation,
   type WalSummary,
 } from "../../data-dir/judge/wal-summary.ts";
-import type { Position } from "../../data-dir/position.ts";
+import type { Position } from "../../data-dir/stores/position.ts";
 import type { WalMetadata } from "../../data-dir/wal/records.ts";
 import { revisionBumpOf } from "../../state-machine/apply/revision-bump.ts";
 

@@ -1,7 +1,7 @@
 // The few records of a store that say where it stands: its Raft position, members and versions.
 import type { Bucket, View } from "@kvorum/backends";
 import { asBuffer } from "@kvorum/base";
-import { type Position, readPosition, readStorageVersion } from "../../data-dir/position.ts";
+import { type Position, readPosition, readStorageVersion } from "../../data-dir/stores/position.ts";
 import { Cluster, type ClusterStore } from "../../shared/cluster/cluster.ts";
 
 export interface StoreState {

@@ -9,16 +9,16 @@
 
 import type { FileSystem } from "@kvorum/base";
 import { memberPath } from "../../data-dir/data-dir-paths.ts";
-import type { StoredEngine } from "../../data-dir/engine-file.ts";
 import {
   etcdDatabasePath,
   keepEtcdOut,
   noteDirectoryPath,
   writeKeepOut,
 } from "../../data-dir/foreign-data.ts";
-import { readReceivedMarks, removeMark } from "../../data-dir/received-marks.ts";
-import type { LockedDirectory, StagedStore } from "../../data-dir/staged-store.ts";
-import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import type { StoredEngine } from "../../data-dir/stores/engine-file.ts";
+import { readReceivedMarks, removeMark } from "../../data-dir/stores/received-marks.ts";
+import type { LockedDirectory, StagedStore } from "../../data-dir/stores/staged-store.ts";
+import { findLeftovers } from "../../data-dir/stores/unnamed-stores.ts";
 import { keepDatabase } from "./keep-database.ts";
 
 /**

@@ -3,7 +3,7 @@ import { scanWithoutDigest } from "@kvorum/backends/digest";
 import { byteSourceOf, type RecordBlock, recordStream } from "@kvorum/backends/recordstream";
 import type { LogIndex } from "@kvorum/base";
 import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.ts";
-import type { StagedStore } from "../../data-dir/staged-store.ts";
+import type { StagedStore } from "../../data-dir/stores/staged-store.ts";
 import type { BuildContext } from "../../state-machine/store/install-snapshot.ts";
 import { openerOfRecords } from "../../state-machine/store/received-stores.ts";
 import { totalOf } from "./content-hashes.ts";

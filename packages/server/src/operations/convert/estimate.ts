@@ -2,8 +2,8 @@
 
 import { humanBytes } from "@kvorum/base";
 import { type Fill, fillStore } from "../../data-dir/snapshot/fill-store.ts";
-import type { StagedStore } from "../../data-dir/staged-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import type { StagedStore } from "../../data-dir/stores/staged-store.ts";
 import type { BuildContext } from "../../state-machine/store/install-snapshot.ts";
 import type { RecordSample } from "./sample.ts";
 

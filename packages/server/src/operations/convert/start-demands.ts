@@ -2,8 +2,8 @@
 import { join } from "node:path";
 import { WireReader } from "@kvorum/api";
 import type { FileSystem, LogIndex } from "@kvorum/base";
+import { decodeEntry } from "../../data-dir/codec/decode-entry.ts";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
-import { decodeEntry } from "../../data-dir/decode-entry.ts";
 import {
   PREPARE_NEXT_AT_FILL,
   READ_CHUNK_BYTES,

@@ -11,16 +11,16 @@ import { decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
 import { originOf } from "../../boot/open-history.ts";
 import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
 import { encodeHistory, type Origin } from "../../data-dir/history/history.ts";
+import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
+import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
+import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
 import {
   type Position,
   readPosition,
   writeConfState,
   writePosition,
   writeStorageVersion,
-} from "../../data-dir/position.ts";
-import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
-import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
-import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
+} from "../../data-dir/stores/position.ts";
 import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
 import { changeMembers } from "../../replication/membership/change-members.ts";
 import { isStorageVersion } from "../../replication/membership/version-monitor.ts";

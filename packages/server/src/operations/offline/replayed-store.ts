@@ -13,10 +13,10 @@ import { removeTemporary } from "../../boot/remove-leftovers.ts";
 import { SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
 import { type Case, judge } from "../../data-dir/judge/judge.ts";
 import { type SummarizedWal, summarizeWal } from "../../data-dir/judge/wal-summary.ts";
-import { readPosition } from "../../data-dir/position.ts";
-import { readReceivedMarks } from "../../data-dir/received-marks.ts";
-import { StagedStore } from "../../data-dir/staged-store.ts";
 import type { StorageError } from "../../data-dir/storage-error.ts";
+import { readPosition } from "../../data-dir/stores/position.ts";
+import { readReceivedMarks } from "../../data-dir/stores/received-marks.ts";
+import { StagedStore } from "../../data-dir/stores/staged-store.ts";
 import {
   type BuiltStore,
   buildFromReceived,

@@ -6,8 +6,8 @@
 import { type Backend, BackendError } from "@kvorum/backends";
 import type { LogIndex } from "@kvorum/base";
 import { historyOf } from "../../boot/open-history.ts";
-import type { Position } from "../../data-dir/position.ts";
 import { DiskReserve } from "../../data-dir/snapshot/disk-reserve.ts";
+import type { Position } from "../../data-dir/stores/position.ts";
 import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";

@@ -17,8 +17,8 @@ import {
   type Origin,
 } from "../../data-dir/history/history.ts";
 import { summarizeWal } from "../../data-dir/judge/wal-summary.ts";
-import { writePosition } from "../../data-dir/position.ts";
 import { bumpPuts } from "../../data-dir/snapshot/restore-snapshot.ts";
+import { writePosition } from "../../data-dir/stores/position.ts";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
 import { isCorruption } from "../../state-machine/store/is-corruption.ts";
 import { replayLimits } from "../offline/limits.ts";

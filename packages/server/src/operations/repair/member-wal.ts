@@ -16,13 +16,13 @@ import {
   type WalLocation,
   type WalSummary,
 } from "../../data-dir/judge/wal-summary.ts";
-import { readPosition } from "../../data-dir/position.ts";
 import {
   decodeMembership,
   type SnapMembership,
 } from "../../data-dir/snap-files/membership-json.ts";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import { readPosition } from "../../data-dir/stores/position.ts";
 import type { EntryReader, WantedEntries } from "../../data-dir/wal/entry-reader.ts";
 import { readOutline, type WalOutline } from "../../data-dir/wal/read-wal.ts";
 import { FOUNDING_TERM, type WalSnapshot } from "../../data-dir/wal/records.ts";

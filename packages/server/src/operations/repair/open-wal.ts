@@ -1,8 +1,8 @@
 import { BackendError } from "@kvorum/backends";
 import { REPLACE_MEMBER, SALVAGE_MEMBER } from "@kvorum/base";
-import { readPosition } from "../../data-dir/position.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
-import { filesOfStore } from "../../data-dir/unnamed-stores.ts";
+import { readPosition } from "../../data-dir/stores/position.ts";
+import { filesOfStore } from "../../data-dir/stores/unnamed-stores.ts";
 import { secureLog } from "../../data-dir/wal/secure-log.ts";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
 import { isCorruption } from "../../state-machine/store/is-corruption.ts";

@@ -1,8 +1,8 @@
 // member/repairs.json: the last repairs of this member's store, for operators and the repair limit.
 
 import { decodeText } from "@kvorum/base";
-import type { NoteLocation } from "../../data-dir/corruption-note.ts";
 import { memberPath } from "../../data-dir/data-dir-paths.ts";
+import type { NoteLocation } from "../../data-dir/stores/corruption-note.ts";
 
 export interface PastRepair {
   /** When it was made, in milliseconds since the Unix epoch. */

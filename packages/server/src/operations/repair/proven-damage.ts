@@ -2,7 +2,7 @@ import { BackendError } from "@kvorum/backends";
 import { type FileSystem, pause, withoutRemedy } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
-import { filesOfStore } from "../../data-dir/unnamed-stores.ts";
+import { filesOfStore } from "../../data-dir/stores/unnamed-stores.ts";
 import { isCorruption } from "../../state-machine/store/is-corruption.ts";
 import { repairLimits } from "./limits.ts";
 

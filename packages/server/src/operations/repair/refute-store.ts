@@ -16,7 +16,7 @@ import { EntryType } from "@kvorum/raft";
 import { compareHistories } from "../../data-dir/history/compare-histories.ts";
 import { type History, HistoryBuilder } from "../../data-dir/history/history.ts";
 import type { WalLocation } from "../../data-dir/judge/wal-summary.ts";
-import type { Position } from "../../data-dir/position.ts";
+import type { Position } from "../../data-dir/stores/position.ts";
 import { EntryReader } from "../../data-dir/wal/entry-reader.ts";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
 import { putsOf } from "../../state-machine/apply/written-keys.ts";

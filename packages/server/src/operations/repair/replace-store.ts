@@ -17,19 +17,19 @@ import { basename } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { cleanUpAfter } from "@kvorum/base";
 import { MvccError } from "@kvorum/mvcc";
+import { readStoredHistory } from "../../data-dir/history/history.ts";
+import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
 import {
   type CorruptionNote,
   type NoteLocation,
   readCorruptionNote,
   removeCorruptionNote,
   writeCorruptionNote,
-} from "../../data-dir/corruption-note.ts";
-import { readStoredHistory } from "../../data-dir/history/history.ts";
-import { keepOldStore, listOldStores, oldStorePath } from "../../data-dir/old-stores.ts";
-import { removeStore } from "../../data-dir/remove-store.ts";
-import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
-import { StagedStore } from "../../data-dir/staged-store.ts";
-import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+} from "../../data-dir/stores/corruption-note.ts";
+import { keepOldStore, listOldStores, oldStorePath } from "../../data-dir/stores/old-stores.ts";
+import { removeStore } from "../../data-dir/stores/remove-store.ts";
+import { StagedStore } from "../../data-dir/stores/staged-store.ts";
+import { findLeftovers } from "../../data-dir/stores/unnamed-stores.ts";
 import { Wal } from "../../data-dir/wal/wal.ts";
 import { confStateOf } from "../../replication/consensus/open-raft-node.ts";
 import { removeReceived } from "../../state-machine/store/install-snapshot.ts";

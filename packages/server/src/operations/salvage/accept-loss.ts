@@ -1,7 +1,7 @@
 import { asBuffer } from "@kvorum/base";
-import { hasReceived } from "../../data-dir/received-marks.ts";
-import { StagedStore } from "../../data-dir/staged-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import { hasReceived } from "../../data-dir/stores/received-marks.ts";
+import { StagedStore } from "../../data-dir/stores/staged-store.ts";
 import { type ClusterMember, memberFromJson } from "../../shared/cluster/cluster-member.ts";
 import { clusterId, memberId } from "../../shared/cluster/ids.ts";
 import { beginRepair } from "../repair/replace-store.ts";

@@ -1,7 +1,7 @@
 // A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
-import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/corruption-note.ts";
 import { checkpointPath } from "../../data-dir/data-dir-paths.ts";
+import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/stores/corruption-note.ts";
 import { secureLog } from "../../data-dir/wal/secure-log.ts";
 import { readStoreHead } from "../../replication/consensus/log/complete-snapshot.ts";
 import { isCorruption } from "../../state-machine/store/is-corruption.ts";

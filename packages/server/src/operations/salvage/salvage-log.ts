@@ -1,8 +1,8 @@
 import { type ClusterId, type LogIndex, type MemberId, withoutRemedy } from "@kvorum/base";
 import { type Entry, EntryType } from "@kvorum/raft";
 import { startFor, summarizeWal } from "../../data-dir/judge/wal-summary.ts";
-import type { Position } from "../../data-dir/position.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import type { Position } from "../../data-dir/stores/position.ts";
 import { entriesToApply } from "../offline/entries-to-apply.ts";
 import type { Salvage } from "./salvage.ts";
 

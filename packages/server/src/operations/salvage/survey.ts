@@ -8,7 +8,7 @@ import {
   type Position,
   readHistoryBytes,
   readPosition,
-} from "../../data-dir/position.ts";
+} from "../../data-dir/stores/position.ts";
 
 /**
  * A store that may be corrupt. Its small buckets, which are all but "key", are held in memory as

@@ -5,7 +5,7 @@ import { encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc
 import { expect, test } from "vitest";
 import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
 import { bootOptions } from "../../boot/testing/boot-options.ts";
-import { writePosition } from "../../data-dir/position.ts";
+import { writePosition } from "../../data-dir/stores/position.ts";
 import { writeDigest } from "../../state-machine/store/testing/write-digest.ts";
 import { fileEngine } from "../convert/testing/file-engine.ts";
 import { watched } from "../convert/testing/watched.ts";

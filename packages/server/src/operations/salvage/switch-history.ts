@@ -9,7 +9,6 @@
 
 import { basename, join } from "node:path";
 import { type FileSystem, syncNames } from "@kvorum/base";
-import { removeCorruptionNote } from "../../data-dir/corruption-note.ts";
 import {
   dataDirPaths,
   FILES_OF_HISTORY,
@@ -17,11 +16,12 @@ import {
   MEMBER_FILES,
   memberPath,
 } from "../../data-dir/data-dir-paths.ts";
-import { removeStore } from "../../data-dir/remove-store.ts";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
 import { writeLog } from "../../data-dir/snapshot/restore-snapshot.ts";
-import { StagedStore } from "../../data-dir/staged-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import { removeCorruptionNote } from "../../data-dir/stores/corruption-note.ts";
+import { removeStore } from "../../data-dir/stores/remove-store.ts";
+import { StagedStore } from "../../data-dir/stores/staged-store.ts";
 import { copySegment } from "../../data-dir/wal/copy-segment.ts";
 import { memberFromJson, memberToJson } from "../../shared/cluster/cluster-member.ts";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";

@@ -5,11 +5,11 @@ import type { BoltStream } from "@kvorum/backends/boltfile";
 import { checkedView } from "@kvorum/mvcc";
 import type { SnapshotStream } from "../../api/rpc/snapshot.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
-import { readStorageVersion, writeStorageVersion } from "../../data-dir/position.ts";
 import { endWith } from "../../data-dir/snapshot/end-with.ts";
 import { paceSnapshot, watchRequests } from "../../data-dir/snapshot/pace-snapshot.ts";
 import { RecordBound } from "../../data-dir/snapshot/record-bound.ts";
 import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
+import { readStorageVersion, writeStorageVersion } from "../../data-dir/stores/position.ts";
 import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 
 export interface StoreMaintenanceOptions {

@@ -1,6 +1,6 @@
 import type { MemberParts } from "../../boot/open-member.ts";
 import { encodeHistory } from "../../data-dir/history/history.ts";
-import type { Get } from "../../data-dir/position.ts";
+import type { Get } from "../../data-dir/stores/position.ts";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
 import type { Consensus } from "../../replication/consensus/consensus.ts";
 import { DivergenceWatch } from "../../replication/consistency/divergence-watch.ts";

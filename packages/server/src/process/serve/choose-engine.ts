@@ -2,9 +2,13 @@
 import { type Engine, isEngineName, loadEngine, shownBackend } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
-import { backendValueOf, type StoredEngine, storedEngineOf } from "../../data-dir/engine-file.ts";
 import { hasEtcdDatabase } from "../../data-dir/foreign-data.ts";
-import { loadStoredEngine, readStoredEngine } from "../../data-dir/stored-engine.ts";
+import {
+  backendValueOf,
+  type StoredEngine,
+  storedEngineOf,
+} from "../../data-dir/stores/engine-file.ts";
+import { loadStoredEngine, readStoredEngine } from "../../data-dir/stores/stored-engine.ts";
 import type { Config } from "../../shared/config/config.ts";
 import { spellSetting } from "../../shared/config/sources/setting-source.ts";
 import type { Logger } from "../../shared/observe/logger.ts";

@@ -3,8 +3,8 @@ import { loadEngine, shownBackend } from "@kvorum/backends";
 import { goDuration, humanBytes, messageOf } from "@kvorum/base";
 import { type Terminal, timeLeftText } from "@kvorum/base/progress";
 import type { MemberOptions } from "../../boot/member-options.ts";
-import type { StoredEngine } from "../../data-dir/engine-file.ts";
-import { loadStoredEngine } from "../../data-dir/stored-engine.ts";
+import type { StoredEngine } from "../../data-dir/stores/engine-file.ts";
+import { loadStoredEngine } from "../../data-dir/stores/stored-engine.ts";
 import { convertDataDir } from "../../operations/convert/convert-data-dir.ts";
 import type { ConversionReport } from "../../operations/convert/plan.ts";
 import {

@@ -5,7 +5,7 @@ import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
 import { compareHistories } from "../../data-dir/history/compare-histories.ts";
 import { type History, requireShort } from "../../data-dir/history/history.ts";
 import { withOlderEpochs } from "../../data-dir/history/older-epochs.ts";
-import type { Get } from "../../data-dir/position.ts";
+import type { Get } from "../../data-dir/stores/position.ts";
 import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
 import type { Cluster } from "../../shared/cluster/cluster.ts";
 import { hasPublished } from "../../shared/cluster/cluster-member.ts";

@@ -1,6 +1,6 @@
 import type { Clock, MemberId } from "@kvorum/base";
 import type { ConfChange } from "@kvorum/raft";
-import { writeConfState } from "../../data-dir/position.ts";
+import { writeConfState } from "../../data-dir/stores/position.ts";
 import type { Cluster } from "../../shared/cluster/cluster.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { OpenedStore } from "../../state-machine/store/open-store.ts";

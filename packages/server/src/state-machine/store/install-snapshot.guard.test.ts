@@ -13,12 +13,12 @@ import { type ConfState, type Entry, EntryType, type RawNode } from "@kvorum/raf
 import { expect, test } from "vitest";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
-import { readPosition, writePosition } from "../../data-dir/position.ts";
-import { markReceived, receivedDatabasePath } from "../../data-dir/received-marks.ts";
-import { removeStore } from "../../data-dir/remove-store.ts";
 import { encodeMembership } from "../../data-dir/snap-files/membership-json.ts";
 import { SnapStore } from "../../data-dir/snap-files/snap-store.ts";
 import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
+import { readPosition, writePosition } from "../../data-dir/stores/position.ts";
+import { markReceived, receivedDatabasePath } from "../../data-dir/stores/received-marks.ts";
+import { removeStore } from "../../data-dir/stores/remove-store.ts";
 import { LogCompactor } from "../../replication/consensus/log/log-compactor.ts";
 import { openRaftNode } from "../../replication/consensus/open-raft-node.ts";
 import type { Proposer } from "../../replication/consensus/proposals/proposer.ts";

@@ -4,20 +4,20 @@ import { cleanUpAfter, type FileSystem, hex16, type LogIndex, writeGathered } fr
 import type { ArrivingIndex } from "@kvorum/mvcc";
 import type { DataDir } from "../../data-dir/data-dir.ts";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
-import { readPosition } from "../../data-dir/position.ts";
+import { removeLargeFile } from "../../data-dir/remove-large-file.ts";
+import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.ts";
+import { GrowingFile } from "../../data-dir/snapshot/growing-file.ts";
+import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.ts";
+import { readPosition } from "../../data-dir/stores/position.ts";
 import {
   indexOfDatabase,
   missingDatabase,
   readReceivedMarks,
   receivedDatabasePath,
   removeMark,
-} from "../../data-dir/received-marks.ts";
-import { removeLargeFile } from "../../data-dir/remove-large-file.ts";
-import { removeStore } from "../../data-dir/remove-store.ts";
-import { fillStore, withCheckpoint } from "../../data-dir/snapshot/fill-store.ts";
-import { GrowingFile } from "../../data-dir/snapshot/growing-file.ts";
-import { type ImportBoltOptions, importBolt } from "../../data-dir/snapshot/import-bolt.ts";
-import { checkPosition, StagedStore } from "../../data-dir/staged-store.ts";
+} from "../../data-dir/stores/received-marks.ts";
+import { removeStore } from "../../data-dir/stores/remove-store.ts";
+import { checkPosition, StagedStore } from "../../data-dir/stores/staged-store.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 
 /**

@@ -15,10 +15,10 @@ import { nodeFileSystem } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.ts";
-import { writePosition } from "../../data-dir/position.ts";
-import { hasReceived } from "../../data-dir/received-marks.ts";
 import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
-import { findLeftovers } from "../../data-dir/unnamed-stores.ts";
+import { writePosition } from "../../data-dir/stores/position.ts";
+import { hasReceived } from "../../data-dir/stores/received-marks.ts";
+import { findLeftovers } from "../../data-dir/stores/unnamed-stores.ts";
 import {
   buildFromReceived,
   type InstallContext,

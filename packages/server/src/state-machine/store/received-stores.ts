@@ -3,13 +3,13 @@ import type { FastEngine } from "@kvorum/backends";
 import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
 import { storeName } from "../../data-dir/data-dir-paths.ts";
-import { receivedDatabasePath } from "../../data-dir/received-marks.ts";
 import { removeLargeFile } from "../../data-dir/remove-large-file.ts";
 import { fillStore, importRecords, withCheckpoint } from "../../data-dir/snapshot/fill-store.ts";
 import { saveFiles } from "../../data-dir/snapshot/save-files.ts";
 import type { ArrivingStore } from "../../data-dir/snapshot/send-store.ts";
-import { StagedStore, type StoreContent } from "../../data-dir/staged-store.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
+import { receivedDatabasePath } from "../../data-dir/stores/received-marks.ts";
+import { StagedStore, type StoreContent } from "../../data-dir/stores/staged-store.ts";
 import type { BuiltStore, InstallContext } from "./install-snapshot.ts";
 
 /**

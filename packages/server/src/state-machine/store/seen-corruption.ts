@@ -5,7 +5,7 @@ import {
   removeCorruptionNote,
   writeCorruptionNote,
   writeCorruptionNoteSync,
-} from "../../data-dir/corruption-note.ts";
+} from "../../data-dir/stores/corruption-note.ts";
 import { isCorruption } from "./is-corruption.ts";
 import type { StoreSettings } from "./store-settings.ts";
 

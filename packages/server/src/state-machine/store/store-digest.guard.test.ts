@@ -17,9 +17,9 @@ import { checkedView, checkStore, encodeRevisionKey, isLoss, scrubStore } from "
 import { describe, expect, onTestFinished, test } from "vitest";
 import { summarizeStore } from "../../boot/read-store.ts";
 import { openDataDir } from "../../data-dir/data-dir.ts";
-import { readPosition, writePosition } from "../../data-dir/position.ts";
 import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
 import { collect } from "../../data-dir/snapshot/test-support.ts";
+import { readPosition, writePosition } from "../../data-dir/stores/position.ts";
 import { exportStore } from "../../operations/offline/export-store.ts";
 import { Cluster } from "../../shared/cluster/cluster.ts";
 import { openingOf } from "../../testing/open-content.ts";

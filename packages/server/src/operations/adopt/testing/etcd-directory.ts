@@ -7,8 +7,8 @@ import { type FileSystem, hexId, MemoryFileSystem, syncNames, utf8 } from "@kvor
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { type ConfChangeType, type Entry, EntryType, encodeConfChange } from "@kvorum/raft";
 import { dataDirPaths } from "../../../data-dir/data-dir-paths.ts";
-import { type Position, writePosition } from "../../../data-dir/position.ts";
 import { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import { type Position, writePosition } from "../../../data-dir/stores/position.ts";
 import { Wal } from "../../../data-dir/wal/wal.ts";
 import { confStateOf } from "../../../replication/consensus/open-raft-node.ts";
 import { type ClusterMember, memberToJson } from "../../../shared/cluster/cluster-member.ts";

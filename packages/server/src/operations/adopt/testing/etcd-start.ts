@@ -3,8 +3,8 @@
 import { WireReader } from "@kvorum/api";
 import { assert, type FileSystem } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";
+import { decodeEntry } from "../../../data-dir/codec/decode-entry.ts";
 import type { DataDirPaths } from "../../../data-dir/data-dir-paths.ts";
-import { decodeEntry } from "../../../data-dir/decode-entry.ts";
 import { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
 import { listSegments } from "../../../data-dir/wal/read-wal.ts";
 import {

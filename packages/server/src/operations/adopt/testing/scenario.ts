@@ -9,9 +9,13 @@ import { ConfChangeType, type Entry, EntryType } from "@kvorum/raft";
 import { openDataDir } from "../../../data-dir/data-dir.ts";
 import type { DataDirPaths } from "../../../data-dir/data-dir-paths.ts";
 import { etcdDatabasePath } from "../../../data-dir/foreign-data.ts";
-import { type Position, writeConfState, writeStorageVersion } from "../../../data-dir/position.ts";
-import { receivedDatabasePath } from "../../../data-dir/received-marks.ts";
 import { SnapStore } from "../../../data-dir/snap-files/snap-store.ts";
+import {
+  type Position,
+  writeConfState,
+  writeStorageVersion,
+} from "../../../data-dir/stores/position.ts";
+import { receivedDatabasePath } from "../../../data-dir/stores/received-marks.ts";
 import { Wal } from "../../../data-dir/wal/wal.ts";
 import { confStateOf } from "../../../replication/consensus/open-raft-node.ts";
 import type { ClusterMember } from "../../../shared/cluster/cluster-member.ts";

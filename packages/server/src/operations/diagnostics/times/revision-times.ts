@@ -3,7 +3,7 @@ import { extendCrc32c } from "@kvorum/base/checksum";
 import type { RawNode } from "@kvorum/raft";
 import type { MemberParts } from "../../../boot/open-member.ts";
 import { memberPath } from "../../../data-dir/data-dir-paths.ts";
-import type { Position } from "../../../data-dir/position.ts";
+import type { Position } from "../../../data-dir/stores/position.ts";
 import type { Consensus } from "../../../replication/consensus/consensus.ts";
 import type { ReadIndexQueue } from "../../../replication/consensus/read-index.ts";
 import { diagnosticsLimits } from "../limits.ts";

@@ -1,6 +1,6 @@
 import type { MainRevision } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import type { Position } from "../../../data-dir/position.ts";
+import type { Position } from "../../../data-dir/stores/position.ts";
 import { diagnosticsLimits } from "../limits.ts";
 
 /**

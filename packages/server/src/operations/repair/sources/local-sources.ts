@@ -1,8 +1,8 @@
 // The sources of a repair that lie within the member's own data directory.
 import { basename, join } from "node:path";
 import { checkStore } from "@kvorum/mvcc";
-import { readReceivedMarks } from "../../../data-dir/received-marks.ts";
-import { filesOfStore } from "../../../data-dir/unnamed-stores.ts";
+import { readReceivedMarks } from "../../../data-dir/stores/received-marks.ts";
+import { filesOfStore } from "../../../data-dir/stores/unnamed-stores.ts";
 import { readStoreHead } from "../../../replication/consensus/log/complete-snapshot.ts";
 import { isCorruption } from "../../../state-machine/store/is-corruption.ts";
 import { placeStore } from "../placement.ts";

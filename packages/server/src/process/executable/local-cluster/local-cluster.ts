@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { nodeClock, nodeFileSystem, SIGNAL_ECHO_MS } from "@kvorum/base/node";
-import { readStoredEngine } from "../../../data-dir/stored-engine.ts";
+import { readStoredEngine } from "../../../data-dir/stores/stored-engine.ts";
 import { type ClusterSettings, isLogSet, readClusterSettings } from "./cluster-settings.ts";
 
 const READY_WITHIN_MS = 60_000;

@@ -2,11 +2,11 @@ import type { View } from "@kvorum/backends";
 import { assert, type LogIndex, type Term } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import { type History, readStoredHistory } from "../../../data-dir/history/history.ts";
-import { type Get, type Position, readPosition } from "../../../data-dir/position.ts";
 import {
   encodeMembership,
   type SnapMembership,
 } from "../../../data-dir/snap-files/membership-json.ts";
+import { type Get, type Position, readPosition } from "../../../data-dir/stores/position.ts";
 import { memberFromJson } from "../../../shared/cluster/cluster-member.ts";
 import { confStateOf } from "../open-raft-node.ts";
 

@@ -6,9 +6,9 @@ import { expect, onTestFinished, test } from "vitest";
 import type { MemberOptions } from "../../../boot/member-options.ts";
 import { closeMember, type MemberParts, openMember } from "../../../boot/open-member.ts";
 import { openDataDir } from "../../../data-dir/data-dir.ts";
-import { hasReceived } from "../../../data-dir/received-marks.ts";
 import { encodeMembership } from "../../../data-dir/snap-files/membership-json.ts";
 import { saveDatabase } from "../../../data-dir/snapshot/save-snapshot.ts";
+import { hasReceived } from "../../../data-dir/stores/received-marks.ts";
 import { wireSnapshots } from "../../../process/member/wire-snapshots.ts";
 import type { ApplyLoop, Install } from "../../../state-machine/apply/apply-loop.ts";
 import {

@@ -1,9 +1,9 @@
 import { type Clock, rethrowInvariant } from "@kvorum/base";
 import type { Snapshot } from "@kvorum/raft";
 import { type History, readStoredHistory } from "../../../data-dir/history/history.ts";
-import { type Position, readPosition } from "../../../data-dir/position.ts";
-import { removeStore } from "../../../data-dir/remove-store.ts";
 import { decodeMembership, type SnapMember } from "../../../data-dir/snap-files/membership-json.ts";
+import { type Position, readPosition } from "../../../data-dir/stores/position.ts";
+import { removeStore } from "../../../data-dir/stores/remove-store.ts";
 import type { Cluster } from "../../../shared/cluster/cluster.ts";
 import type { Logger } from "../../../shared/observe/logger.ts";
 import type { ApplyLoop } from "../../../state-machine/apply/apply-loop.ts";

@@ -3,7 +3,7 @@ import { createPrng, type Prng } from "@kvorum/base";
 import { testSeed } from "@kvorum/base/testing";
 import { entryBytes, type Message, MessageType } from "@kvorum/raft";
 import { describe, expect, it } from "vitest";
-import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { decodeEntry } from "../../../data-dir/codec/decode-entry.ts";
 import { messageOf, randomEntry, randomMessage } from "../testing/messages.ts";
 import { decodeMessage, encodeEntry, messageToBytes } from "./message-codec.ts";
 

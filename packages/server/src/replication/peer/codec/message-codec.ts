@@ -1,7 +1,7 @@
 import { decodeMessage as decodeGenerated, raftpb, WireReader } from "@kvorum/api";
 import { type MemberId, varintSize, varintSize64, writeVarint, writeVarint64 } from "@kvorum/base";
 import { type Entry, entryBytes, type Message, MessageType, type Snapshot } from "@kvorum/raft";
-import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { decodeEntry } from "../../../data-dir/codec/decode-entry.ts";
 import { PeerError } from "../peer-error.ts";
 
 /**

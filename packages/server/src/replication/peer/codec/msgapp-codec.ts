@@ -1,7 +1,7 @@
 import { WireReader } from "@kvorum/api";
 import type { LogIndex, MemberId, Term } from "@kvorum/base";
 import { type Entry, type Message, MessageType } from "@kvorum/raft";
-import { decodeEntry } from "../../../data-dir/decode-entry.ts";
+import { decodeEntry } from "../../../data-dir/codec/decode-entry.ts";
 import { peerLimits } from "../limits.ts";
 import { PeerError } from "../peer-error.ts";
 import { ByteQueue } from "./byte-queue.ts";

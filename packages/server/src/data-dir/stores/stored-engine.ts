@@ -1,9 +1,9 @@
 // The engine that a data directory belongs to.
 import { type Engine, isEngineName, loadEngine } from "@kvorum/backends";
 import { type FileSystem, messageOf } from "@kvorum/base";
-import { dataDirPaths } from "./data-dir-paths.ts";
+import { dataDirPaths } from "../data-dir-paths.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
 import { backendValueOf, readEngineFile, type StoredEngine } from "./engine-file.ts";
-import { fromSystemError, StorageError } from "./storage-error.ts";
 
 /**
  * @returns undefined if no member has used the directory

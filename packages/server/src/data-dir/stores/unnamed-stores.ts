@@ -2,10 +2,10 @@
 // people rewrite engine.json and move stores, so such a directory may be a member's only data.
 import { basename, join, sep } from "node:path";
 import type { FileSystem } from "@kvorum/base";
+import { type DataDirPaths, pathWithin } from "../data-dir-paths.ts";
+import { StorageError } from "../storage-error.ts";
 import { readCorruptionNote } from "./corruption-note.ts";
-import { type DataDirPaths, pathWithin } from "./data-dir-paths.ts";
 import { readReceivedMarks } from "./received-marks.ts";
-import { StorageError } from "./storage-error.ts";
 
 /**
  * The names that a member gives; an index is below 2^53. Others, such as "db-backup" or one with a time

@@ -2,8 +2,8 @@
 // an engine module may name its files like a built-in engine.
 import { engineOfFiles, isEngineName } from "@kvorum/backends";
 import type { FileSystem } from "@kvorum/base";
-import { type DataDirPaths, MEMBER_FILES } from "./data-dir-paths.ts";
-import { StorageError } from "./storage-error.ts";
+import { type DataDirPaths, MEMBER_FILES } from "../data-dir-paths.ts";
+import { StorageError } from "../storage-error.ts";
 import { storesWithFiles } from "./unnamed-stores.ts";
 
 /**

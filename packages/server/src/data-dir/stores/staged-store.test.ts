@@ -1,7 +1,7 @@
 import { createMemoryEngine } from "@kvorum/backends";
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { dataDirPaths } from "./data-dir-paths.ts";
+import { dataDirPaths } from "../data-dir-paths.ts";
 import { readEngineFile } from "./engine-file.ts";
 import { readReceivedMarks } from "./received-marks.ts";
 import { type LockedDirectory, StagedStore } from "./staged-store.ts";

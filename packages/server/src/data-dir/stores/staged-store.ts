@@ -10,13 +10,13 @@
 import { basename, join } from "node:path";
 import type { Backend } from "@kvorum/backends";
 import { cleanUpAfter, type FileSystem, type LogIndex } from "@kvorum/base";
-import { type DataDirPaths, STORE_SUFFIXES, storeName } from "./data-dir-paths.ts";
+import { type DataDirPaths, STORE_SUFFIXES, storeName } from "../data-dir-paths.ts";
+import { fromSystemError, StorageError } from "../storage-error.ts";
+import { removeHistoryMark } from "../wal/history-mark.ts";
 import { type StoredEngine, writeEngineFile } from "./engine-file.ts";
 import { readPosition } from "./position.ts";
 import { markReceived, removeMark } from "./received-marks.ts";
 import { removeStore } from "./remove-store.ts";
-import { fromSystemError, StorageError } from "./storage-error.ts";
-import { removeHistoryMark } from "./wal/history-mark.ts";
 
 /** A data directory whose lock the caller holds. */
 export interface LockedDirectory {

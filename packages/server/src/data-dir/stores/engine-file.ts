@@ -2,8 +2,8 @@
 
 import { COMPRESSED_FORMAT_VERSION, type FastEngine } from "@kvorum/backends";
 import { decodeText, type FileSystem } from "@kvorum/base";
-import { type DataDirPaths, MEMBER_FILES } from "./data-dir-paths.ts";
-import { StorageError } from "./storage-error.ts";
+import { type DataDirPaths, MEMBER_FILES } from "../data-dir-paths.ts";
+import { StorageError } from "../storage-error.ts";
 
 /** What a data directory records about its engine. */
 export interface StoredEngine {

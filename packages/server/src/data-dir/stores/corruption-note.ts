@@ -1,7 +1,7 @@
 import { basename } from "node:path";
 import type { FileSystem } from "@kvorum/base";
-import type { DataDirPaths } from "./data-dir-paths.ts";
-import { memberPath } from "./data-dir-paths.ts";
+import type { DataDirPaths } from "../data-dir-paths.ts";
+import { memberPath } from "../data-dir-paths.ts";
 
 /**
  * member/corruption: a running member has met corruption in its store. A start skips records, so

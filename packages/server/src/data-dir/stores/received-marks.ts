@@ -2,9 +2,9 @@
 
 import { join } from "node:path";
 import { type FileSystem, hex16, type LogIndex } from "@kvorum/base";
-import type { DataDirPaths } from "./data-dir-paths.ts";
-import { SNAP_FILES } from "./data-dir-paths.ts";
-import { StorageError } from "./storage-error.ts";
+import type { DataDirPaths } from "../data-dir-paths.ts";
+import { SNAP_FILES } from "../data-dir-paths.ts";
+import { StorageError } from "../storage-error.ts";
 
 /**
  * A leader's snapshot that arrived as records or files is an engine directory beside the one in

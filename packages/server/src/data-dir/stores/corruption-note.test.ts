@@ -1,11 +1,11 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, it } from "vitest";
+import { dataDirPaths } from "../data-dir-paths.ts";
 import {
   readCorruptionNote,
   removeCorruptionNote,
   writeCorruptionNote,
 } from "./corruption-note.ts";
-import { dataDirPaths } from "./data-dir-paths.ts";
 
 const SEEN = { error: "a wrong checksum", timeMs: 1_000 };
 

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from "node:path";
 import { type Clock, type FileSystem, removeInSteps } from "@kvorum/base";
-import { checkpointPath } from "./data-dir-paths.ts";
-import { hasWal } from "./wal/read-wal.ts";
+import { checkpointPath } from "../data-dir-paths.ts";
+import { hasWal } from "../wal/read-wal.ts";
 
 export interface RemoveStoreOptions {
   readonly fs: FileSystem;

@@ -1,7 +1,7 @@
 import { MemoryFileSystem } from "@kvorum/base";
 import { beforeEach, expect, test } from "vitest";
-import { type DataDir, openDataDir } from "./data-dir.ts";
-import { storeName } from "./data-dir-paths.ts";
+import { type DataDir, openDataDir } from "../data-dir.ts";
+import { storeName } from "../data-dir-paths.ts";
 import { markReceived, readReceivedMarks, removeMark } from "./received-marks.ts";
 
 const NAME = storeName(50, "1");

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import type { FileSystem } from "@kvorum/base";
+import { type DataDirPaths, MEMBER_FILES, pathWithin } from "../data-dir-paths.ts";
 import type { CorruptionNote } from "./corruption-note.ts";
-import { type DataDirPaths, MEMBER_FILES, pathWithin } from "./data-dir-paths.ts";
 
 type Place = { readonly fs: FileSystem; readonly dataDir: DataDirPaths };
 
