@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, rmSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import type { ComparisonOptions } from "../compare/comparison-session.ts";
@@ -56,7 +56,6 @@ it.each([
     vi.restoreAllMocks();
     vi.unstubAllEnvs();
     process.chdir(before);
-    rmSync(directory, { recursive: true });
   });
   await runCommand(line.split(" "));
   const files = readdirSync(directory).sort();

@@ -1,22 +1,16 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { Client, credentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { startEmbedded } from "./embed.ts";
-
-const directories: string[] = [];
-afterEach(() => {
-  for (const directory of directories.splice(0)) rmSync(directory, { recursive: true });
-});
 
 function scratch(): string {
   const directory = scratchDirectory("embed");
-  directories.push(directory);
   return join(directory, "data");
 }
 

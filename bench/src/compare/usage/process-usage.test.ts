@@ -5,7 +5,6 @@ import {
   linkSync,
   mkdirSync,
   openSync,
-  rmSync,
   writeFileSync,
   writeSync,
 } from "node:fs";
@@ -30,7 +29,6 @@ test("pages that are written anew count as what they are", ({ skip }) => {
   }
   const after = processUsage(process.pid);
   closeSync(file);
-  rmSync(directory, { recursive: true });
   // 80 KB are written, and others may write in this process meanwhile.
   expect(usedBetween(before, after).writtenBytes).toBeLessThan(4_000_000);
 });
@@ -52,7 +50,6 @@ test("a file with two names occupies its disk once", () => {
   mkdirSync(join(directory, "links"));
   linkSync(join(directory, "table"), join(directory, "links", "table"));
   const linked = directoryBytes(directory);
-  rmSync(directory, { recursive: true });
   expect(alone).toBeGreaterThan(0);
   expect(linked).toBe(alone);
 });
