@@ -84,13 +84,14 @@ export async function* scanCopies(
     for (let number = 0; chunk.some(({ copies }) => copies > number); number++) {
       const table = substitution(prng);
       const batch = { keys: [] as Buffer[], values: [] as Uint8Array[] };
-      for (const [i, { copies, ...original }] of chunk.entries()) {
-        if (number >= copies) continue;
+      for (const [i, original] of chunk.entries()) {
+        if (number >= original.copies) continue;
         const value = varied(original.value, ownBytes[i]!, table);
         const key = Buffer.concat([original.key, Buffer.from(suffixOf(number, crc32(value)))]);
-        const life = { createRevision: ++revision, modRevision: revision, version: 1 };
+        const [createRevision, modRevision, lease] = [++revision, revision, original.lease];
+        const record = { key, value, createRevision, modRevision, version: 1, lease };
         batch.keys.push(encodeRevisionKey(revision, 0));
-        batch.values.push(mvccpb.KeyValue.encode({ ...original, ...life, key, value }).finish());
+        batch.values.push(mvccpb.KeyValue.encode(record).finish());
       }
       yield batch;
     }
