@@ -66,8 +66,8 @@ async function replayFile(line: CommandLine, path: string): Promise<number> {
   const shape = { keyCount, keyBytes: 0, valueBytes: changeLog.meanStepBytes };
   const load = { ...asked, ...shape, ratePerSecond: undefined };
   const directory = scratchOf(flags);
-  // The private copy is a bbolt file, whose pages may be half empty.
-  await checkDisk(directory, 2 * storeBytes + members * memberBytesOf(load, storeBytes));
+  // The snapshot's private copy takes as much as a store.
+  await checkDisk(directory, storeBytes + members * memberBytesOf(load, storeBytes));
   const footprint = { directory, servers: targets.length, load, storeBytes };
   // As in a cluster whose API servers each use their own member.
   const spread = rows((workload) => ({ ...rowAlone(workload), side: "all" }));
