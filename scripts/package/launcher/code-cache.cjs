@@ -1,7 +1,7 @@
 // Saves V8's compiled code of a command in cache/, beside the code that it is made of.
 //
 // Rejected: module.enableCompileCache. It lacks the functions that are compiled at their first call,
-// so a member's start took about 15 % more CPU time than with this cache.
+// so a member's start took 12 % more CPU time than with this cache, 20 % on its main thread.
 const { mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } = require("node:fs");
 const { basename, dirname, join } = require("node:path");
 const { Script } = require("node:vm");
