@@ -118,10 +118,7 @@ export class SqliteBackend implements FastBackend {
     const sample = this.#coldReads.before();
     let stored: unknown;
     try {
-      if (!this.#reading && this.#writesInFlight === 0) {
-        this.#begin.run();
-        this.#reading = true;
-      }
+      this.#beginReading();
       stored = this.#lookUp(bucket, asBuffer(key));
     } catch (error) {
       throw toBackendError(error, this.#file);
@@ -136,16 +133,24 @@ export class SqliteBackend implements FastBackend {
   getMany(keys: readonly Buffer[]): (Uint8Array | undefined)[] {
     const getEach = () => keys.map((key) => this.get("key", key));
     if (keys.length < SQLITE_BATCH_KEYS_MIN) return getEach();
-    // This read begins the transaction, and is the one that may be sampled for disk IO.
-    const first = this.get("key", keys[0]!);
+    this.#lifecycle.health.check();
     this.#coldReads.skip(keys.length - 1);
-    let others: Uint8Array[] | undefined;
+    const sample = this.#coldReads.before();
+    let values: Uint8Array[] | undefined;
     try {
-      others = this.#batchLookup.values(keys.slice(1));
+      this.#beginReading();
+      values = this.#batchLookup.values(keys);
     } catch (error) {
       throw toBackendError(error, this.#file);
     }
-    return others === undefined ? getEach() : [first, ...others];
+    this.#coldReads.after(sample);
+    return values ?? getEach();
+  }
+
+  #beginReading(): void {
+    if (this.#reading || this.#writesInFlight > 0) return;
+    this.#begin.run();
+    this.#reading = true;
   }
 
   #lookUp(bucket: Bucket, key: Buffer): unknown {

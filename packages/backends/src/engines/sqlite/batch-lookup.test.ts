@@ -30,16 +30,27 @@ describe.each(["sqlite", "sqlite?values=zstd"])("%s", (name) => {
     const expected = texts(RECORDS.map(({ value }) => value));
     const get = vi.spyOn(store, "get");
     expect(texts(store.getMany(KEYS))).toEqual(expected);
-    expect(get).toHaveBeenCalledOnce();
+    expect(get).not.toHaveBeenCalled();
     await store.commit([{ ...RECORDS[5]!, value: undefined }]);
     expect(texts(store.getMany(KEYS))).toEqual(expected.with(5, undefined));
   });
 
-  test("getMany names the record with a wrong checksum", async () => {
+  test("a later batch overwrites no value of an earlier one", async () => {
+    const store = await open(scratchDirectory("kept"));
+    await store.commit(RECORDS);
+    const first = store.getMany(KEYS);
+    const second = store.getMany(KEYS.toReversed());
+    const expected = texts(RECORDS.map(({ value }) => value));
+    expect([texts(first), texts(second)]).toEqual([expected, expected.toReversed()]);
+    await store.close();
+    expect(() => store.getMany(KEYS)).toThrow(expect.objectContaining({ code: "CLOSED" }));
+  });
+
+  test.each([0, 7])("getMany names record %i if its checksum is wrong", async (index) => {
     const directory = scratchDirectory("corrupt");
-    const marked = { ...RECORDS[7]!, value: Buffer.from("a value to be corrupted") };
+    const marked = { ...RECORDS[index]!, value: Buffer.from("a value to be corrupted") };
     const written = await open(directory);
-    await written.commit(RECORDS.with(7, marked));
+    await written.commit(RECORDS.with(index, marked));
     await written.close();
     for (const file of readdirSync(directory).map((file) => join(directory, file))) {
       const text = readFileSync(file, "latin1");
@@ -50,6 +61,6 @@ describe.each(["sqlite", "sqlite?values=zstd"])("%s", (name) => {
     expect(() => store.getMany(KEYS)).toThrow(
       expect.objectContaining({ code: "CORRUPT", message }),
     );
-    expect(store.getMany(KEYS.slice(0, 7))).toHaveLength(7);
+    expect(store.getMany(KEYS.toSpliced(index, 1))).toHaveLength(KEYS.length - 1);
   });
 });

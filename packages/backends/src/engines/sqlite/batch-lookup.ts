@@ -25,7 +25,9 @@ export class BatchLookup {
    */
   values(keys: readonly Buffer[]): Uint8Array[] | undefined {
     try {
-      const row = this.#statement.get({ keys: Buffer.concat(keys), step: keys[0]!.length });
+      const keyBytes = keys[0]!.length;
+      const starts = JSON.stringify(keys.map((_, i) => 1 + i * keyBytes));
+      const row = this.#statement.get(starts, Buffer.concat(keys), keyBytes);
       const [joined, lengthList] = row as [Buffer | null, string];
       const lengths = JSON.parse(lengthList) as number[];
       if (joined === null || lengths.length !== keys.length) return undefined;
@@ -45,17 +47,18 @@ export class BatchLookup {
 }
 
 /**
+ * The parameters are a JSON list of where each key starts, the joined keys, and a key's length.
+ * Rejected: counting the starts in a recursive query. It creates a temporary table for each call,
+ * which made ten records of 4 kB take a fifth longer.
+ *
  * CROSS JOIN fixes the order of the loops. The tables are named instead of their view, which would
  * read a large value again for its length. In a UTF-8 database, `group_concat` keeps all bytes.
  */
 const LOOKUP = `
-  WITH RECURSIVE wanted(at) AS (
-    SELECT 1 UNION ALL SELECT at + :step FROM wanted WHERE at + :step <= length(:keys)
-  )
   SELECT
     CAST(group_concat(coalesce(large.value, record.value), '') AS BLOB),
     json_group_array(coalesce(length(large.value), length(record.value)))
-  FROM wanted
-    CROSS JOIN "${RECORDS}" AS record ON record.key = substr(:keys, at, :step)
+  FROM json_each(?) AS start
+    CROSS JOIN "${RECORDS}" AS record ON record.key = substr(?, start.value, ?)
     LEFT JOIN "${LARGE_VALUES}" AS large ON large.id = record.value
   WHERE typeof(record.value) = 'blob' OR typeof(large.value) = 'blob'`;

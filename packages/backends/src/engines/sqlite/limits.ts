@@ -102,5 +102,5 @@ export const SQLITE_CACHED_SHARE = 1 / 4;
  */
 export const SQLITE_VALUE_WITH_KEY_BYTES_MAX = 700;
 
-/** Fewer keys are looked up one by one. Source: an estimate of what its statement costs. */
-export const SQLITE_BATCH_KEYS_MIN = 8;
+/** Fewer keys are looked up one by one. Source: with values of 4 kB, a batch of three broke even. */
+export const SQLITE_BATCH_KEYS_MIN = 4;
