@@ -2,7 +2,7 @@ import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { testSeed } from "@kvorum/base/testing";
 import { noise } from "@kvorum/conformance";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import {
   CHECKSUM_BYTES,
   recordChecksum,
@@ -36,8 +36,22 @@ test("each changed bit, another key and another bucket are found", () => {
     const damaged = Buffer.from(stored);
     damaged[bit >> 3]! ^= 1 << (bit & 7);
     expect(() => unseal({ ...record, stored: damaged })).toThrow(/\/data\/file.*corrupt/);
+    expect(() => unsealCopy({ ...record, stored: damaged })).toThrow(/\/data\/file.*corrupt/);
   }
   expect(() => unseal({ ...record, bucket: "meta" })).toThrow(/corrupt/);
   expect(() => unsealCopy({ ...record, key: Buffer.from("kez") })).toThrow(/corrupt/);
   expect(() => unseal({ ...record, stored: Buffer.alloc(3) })).toThrow(/corrupt/);
+  expect(() => unsealCopy({ ...record, stored: Buffer.alloc(3) })).toThrow(/corrupt/);
+});
+
+test("a byte of a mapped file that changes just before it is copied is found", () => {
+  const key = Buffer.from("key");
+  const stored = Buffer.alloc(4_000 + CHECKSUM_BYTES);
+  writeSealed(stored, 0, { bucket: "key", key, value: noise(4_000, 3) });
+  const allocate = vi.spyOn(Buffer, "allocUnsafe").mockImplementationOnce((length) => {
+    stored[100]! ^= 1;
+    return Buffer.alloc(length);
+  });
+  onTestFinished(() => allocate.mockRestore());
+  expect(() => unsealCopy({ bucket: "key", key, stored, file: "file" })).toThrow(/corrupt/);
 });

@@ -94,13 +94,19 @@ export function unseal(record: StoredRecord): Uint8Array {
   return plainValue(record) ?? decompressed(record);
 }
 
-/** Like `unseal`, but copies: for memory that the engine reuses. Small copies use Node's pool. */
+/**
+ * Like `unseal`, but copies: for memory that the engine reuses. The checksum is taken of the copy,
+ * since the original may be a mapped file. Small copies use Node's pool.
+ */
 export function unsealCopy(record: StoredRecord): Uint8Array {
-  const value = plainValue(record);
-  if (value === undefined) return decompressed(record);
-  const copy = Buffer.allocUnsafe(value.length);
-  copy.set(value);
-  return copy;
+  const { bucket, key, stored } = record;
+  const length = stored.length - CHECKSUM_BYTES;
+  if (length < 0) return decompressed(record);
+  const copy = Buffer.allocUnsafe(length);
+  // Unlike `set`, this needs no view of the value, which costs more than copying a short one.
+  Buffer.prototype.copy.call(stored, copy, 0, 0, length);
+  const isPlain = recordChecksum(bucket, key, copy) === readUint32(stored, length);
+  return isPlain ? copy : decompressed(record);
 }
 
 /** Undefined if the checksum does not fit the stored bytes. */
