@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { scratchDirectory, testSeeds } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { Archive } from "./archive.ts";
 import { asBackupError, BackupError } from "./backup-error.ts";
@@ -23,10 +23,6 @@ import { type Episode, NOTICE_SECONDS, RETENTION_SECONDS, World } from "./testin
  *
  * `World` checks 2 and 3 each second. KVORUM_SEEDS=2000 makes a long run.
  */
-
-const firstSeed = Number(process.env.KVORUM_SEED ?? Date.now() % 1_000_000);
-const seeds = Number(process.env.KVORUM_SEEDS ?? 12);
-console.log(`backup model: KVORUM_SEED=${firstSeed}`);
 
 type Step = (world: World) => Promise<void> | void;
 
@@ -154,9 +150,7 @@ const LOSSES: Step[] = [
   },
 ];
 
-const drawnSeeds = Array.from({ length: seeds }, (_, i) => firstSeed + i);
-
-test.each(drawnSeeds)("seed %i", async (seed) => {
+test.each(testSeeds(12))("seed %i", async (seed) => {
   const hasClockSteps = seed % 3 !== 0;
   const world = new World(seed, { hasClockSteps });
   const faults = [[], ROLLBACKS, LOSSES, LISTINGS, [...ROLLBACKS, ...LOSSES, ...LISTINGS]][
@@ -173,7 +167,7 @@ test.each(drawnSeeds)("seed %i", async (seed) => {
     await checkRecovery(world);
     await checkLinkedCopy(world);
   } catch (error) {
-    console.log([`KVORUM_SEED=${seed} KVORUM_SEEDS=1`, ...world.story].join("\n"));
+    console.log([`KVORUM_SEED=${seed}`, ...world.story].join("\n"));
     throw error;
   }
 });
@@ -516,21 +510,17 @@ async function checkRecovery(world: World): Promise<void> {
 /** A copy in a directory, with one folder moved behind a link, reads like the original. */
 async function checkLinkedCopy(world: World): Promise<void> {
   const { key, clock, archive: original } = world.site;
-  const scratch = fs.mkdtempSync(join(tmpdir(), "kvorum-model-"));
-  try {
-    const root = join(scratch, "backup");
-    for (const [name, bytes] of world.target.objects) {
-      fs.mkdirSync(dirname(join(root, name)), { recursive: true });
-      fs.writeFileSync(join(root, name), bytes);
-    }
-    const path = world.pick(world.site.names(/./)).split("/");
-    const folder = join(root, ...path.slice(0, 1 + world.prng.below(path.length - 1)));
-    fs.renameSync(folder, join(scratch, "moved"));
-    fs.symlinkSync(join(scratch, "moved"), folder);
-    const copy = new Archive({ target: await openTarget(`file://${root}`), key, clock });
-    const verify = (archive: Archive) => verifyArchive({ archive, openReplica });
-    expect(await verify(copy), "linked folder").toEqual(await verify(original));
-  } finally {
-    fs.rmSync(scratch, { recursive: true });
+  const scratch = scratchDirectory("model");
+  const root = join(scratch, "backup");
+  for (const [name, bytes] of world.target.objects) {
+    fs.mkdirSync(dirname(join(root, name)), { recursive: true });
+    fs.writeFileSync(join(root, name), bytes);
   }
+  const path = world.pick(world.site.names(/./)).split("/");
+  const folder = join(root, ...path.slice(0, 1 + world.prng.below(path.length - 1)));
+  fs.renameSync(folder, join(scratch, "moved"));
+  fs.symlinkSync(join(scratch, "moved"), folder);
+  const copy = new Archive({ target: await openTarget(`file://${root}`), key, clock });
+  const verify = (archive: Archive) => verifyArchive({ archive, openReplica });
+  expect(await verify(copy), "linked folder").toEqual(await verify(original));
 }
