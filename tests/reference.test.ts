@@ -44,7 +44,8 @@ test("the reference has every kvorum_ metric that the source names", async () =>
   const named = shippedSources()
     .filter(({ text }) => text.includes("kvorum_"))
     .flatMap(stringsOf)
-    .flatMap((string) => string.match(/\bkvorum_\w*/g) ?? []);
+    .flatMap((string) => string.match(/\bkvorum_\w*/g) ?? [])
+    .map((name) => name.replace(/(?<=_seconds)_(sum|count)$/, ""));
   expect(named).toContain("kvorum_backup_gaps_total");
   expect(named.filter((name) => !page.includes(`| \`${name}\` |`))).toEqual([]);
 });
