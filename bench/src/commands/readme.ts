@@ -8,7 +8,7 @@ import { renderMarkdown } from "../report/render.ts";
 import type { CommandLine } from "./command-line/command-line.ts";
 import { readFileOf } from "./command-line/flag-values.ts";
 
-const PAGE = fileURLToPath(new URL("../../../docs/bench.md", import.meta.url));
+const PAGE = fileURLToPath(new URL("../../../docs/figures.md", import.meta.url));
 const BEGIN = "<!-- bench:begin -->";
 const END = "<!-- bench:end -->";
 

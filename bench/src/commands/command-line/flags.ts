@@ -381,7 +381,7 @@ const REPORT = {
   file: {
     value: "FILE",
     verbs: ["readme"],
-    help: "the page to update, between its markers (default docs/bench.md)",
+    help: "the page to update, between its markers (default docs/figures.md)",
   },
   chart: {
     value: "FILE",
