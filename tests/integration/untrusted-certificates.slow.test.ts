@@ -97,9 +97,10 @@ const DIALERS: Record<string, readonly [remedy: string, dial: () => Promise<unkn
   "the bench": [
     "with --cacert",
     async () => {
-      const handlers = { onBytes() {}, onClosed() {} };
-      (await openTransport({ host: "127.0.0.1", port, tls: {}, ...handlers })).destroy();
-      return REACHED;
+      const { promise, resolve } = Promise.withResolvers<string>();
+      const handlers = { onOpen: () => resolve(REACHED), onBytes() {}, onClosed: resolve };
+      const socket = openTransport({ endpoint: `127.0.0.1:${port}`, tls: {}, ...handlers });
+      return promise.finally(() => socket.destroy());
     },
   ],
 };
