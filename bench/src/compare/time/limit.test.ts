@@ -50,6 +50,7 @@ describe("the limit of a run", () => {
     ["syncs wait for a blocked loop", { ...MEMBER, eventLoopDelayMs: 9, walSyncs: took(1) }, "none"],
     ["a slow disk delays the last commit", { ...MEMBER, walSyncs: took(1), commits: took(1), lagSeconds: 1 }, "wal"],
     ["syncs fill a fixed rate's time", { ...MEMBER, walSyncs: took(1), pacedP50Us: 2e3 }, "none: kept up"],
+    ["a fixed rate is met only between stalls", { ...ETCD, walSyncs: took(0.6), pacedP50Us: 9e3, pacedP99Us: 19e6 }, "none: stalls"],
     ["syncs fall behind a fixed rate", { ...MEMBER, walSyncs: took(1), pacedP50Us: 5e5 }, "wal"],
     ["commits fall behind a fixed rate", { ...MEMBER, commits: took(1), lagSeconds: 1, pacedP50Us: 2e3 }, "engine: commits"],
     ["the generator is the busier", { ...MEMBER, eventLoop: busy(0.85), generator: busy(1) }, "generator: busy"],

@@ -18,6 +18,8 @@ const MOST = 0.5;
 const BACKLOG = 0.2;
 /** With a lower median latency, a load at a fixed rate has built up no queue. */
 const KEPT_UP_US = 100_000;
+/** With a higher p99 it has done so now and then, and the shares of the whole run don't say why. */
+const STALL_US = 1_000_000;
 /** The timers of an event loop with time to spare are about 1 ms late. */
 const LATE_MS = 5;
 
@@ -36,7 +38,8 @@ export function limitOf(time: TimeSpent): Limit {
   // Syncs and turns of the event loop take larger batches as the rate grows. So they can fill the
   // time at a rate that is far from the highest.
   if (pacedP50Us !== undefined && pacedP50Us < KEPT_UP_US) {
-    return lagShare >= BACKLOG ? SLOW_COMMITS : { limitedBy: "none", limitDetail: "kept up" };
+    const limitDetail = (time.pacedP99Us ?? 0) < STALL_US ? "kept up" : "stalls";
+    return lagShare >= BACKLOG ? SLOW_COMMITS : { limitedBy: "none", limitDetail };
   }
   // A get is also timed while its thread waits for a core.
   const ownGetShare = getShare - (time.eventLoop?.starved ?? 0);

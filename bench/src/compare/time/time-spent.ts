@@ -12,6 +12,7 @@ export interface TimeSpent {
   readonly member?: "leader" | "follower" | undefined;
   /** Set if the load had a fixed rate: its median latency, which grows once calls queue up. */
   readonly pacedP50Us?: number | undefined;
+  readonly pacedP99Us?: number | undefined;
   /** CPU time of all the member's threads, in cores. */
   readonly cores?: number | undefined;
   /** Known of a Kvorum member that the bench has started on Linux. */

@@ -92,7 +92,7 @@ export class TimeWatch {
       return {
         ...timeInMetrics(span),
         member: spans.length > 1 ? role : undefined,
-        pacedP50Us: isPaced ? result.latency.p50Us : undefined,
+        ...(isPaced && { pacedP50Us: result.latency.p50Us, pacedP99Us: result.latency.p99Us }),
         eventLoop:
           start.loops[i] && threadShares(timeBetween(start.loops[i], end.loops[i]!), seconds),
         lagSeconds: hasLag && commitWaitMs !== undefined ? commitWaitMs / 1000 : undefined,
