@@ -27,8 +27,9 @@ test("docs/reference/metrics.md is current", async () => {
 
 test("the reference has every flag", () => {
   const page = flagsPage();
-  // Only the watchdog of kvorumctl lock gives this flag.
-  expect(flagNames().filter((flag) => !names(page, flag))).toEqual(["end-command"]);
+  // Only the watchdog of kvorumctl lock gives the first. The others are of the maintainers' `readme`.
+  const hidden = ["end-command", "file", "chart"];
+  expect(flagNames().filter((flag) => !names(page, flag))).toEqual(hidden);
 });
 
 test("the help of each bench command has all its flags", () => {
