@@ -104,7 +104,7 @@ function checkHeaders(mutator: Mutator): void {
 }
 
 /** Earlier releases wrote none of these. */
-const OPTIONAL = ["steadyFrom", "ages", "targetClock"];
+const OPTIONAL = ["steadyFrom", "ages", "targetClock", "openMs"];
 
 /** Lists may have any length, and the time of a run of revisions may be unknown. */
 function hasShapeOf(model: unknown, value: unknown): boolean {
