@@ -44,7 +44,7 @@ describe("a question to another member", () => {
     );
     expect(found).toEqual({ clusterId: TEST_CLUSTER_ID, members });
     expect(failed).toEqual(["http://127.0.0.1:1/members"]);
-    const versions = { server: "3.7.1", cluster: "3.7.0", storage: "3.7.0" };
+    const versions = { server: "3.7.5", cluster: "3.7.0", storage: "3.7.0" };
     expect(await client.getVersion(target)).toEqual(versions);
     expect(await client.getDowngradeEnabled(target)).toBe(false);
     host.downgradeEnabled = async () => ({ kind: "known", enabled: true });
