@@ -13,7 +13,7 @@ import { failsGate } from "./baseline.ts";
 import { faultsOf } from "./conditions.ts";
 import { renderCsv } from "./csv.ts";
 import { formatBytes, formatLatency, formatNumber, formatRatio } from "./format.ts";
-import { linearAxis, logAxis } from "./html/axis.ts";
+import { linearAxis, logAxis, secondsAxis } from "./html/axis.ts";
 import { joinReports } from "./join-reports.ts";
 import { P99 } from "./quantities.ts";
 import { renderFullMarkdown, renderHtml, renderMarkdown, renderText } from "./render.ts";
@@ -415,5 +415,10 @@ describe("the report", () => {
     const axis = logAxis({ least: 3, most: 2000 }, "", String);
     expect(axis.ticks.map(({ value }) => value)).toEqual([1, 10, 100, 1000, 10_000]);
     expect(axis.place(100)).toBeCloseTo(0.5);
+  });
+
+  it("ends the time axis with the run, although the last sample comes a little later", () => {
+    const ends = [600, 600.4, 5.05, 640].map((last) => secondsAxis(last).ticks.at(-1)?.value);
+    expect(ends).toEqual([600, 600, 6, 800]);
   });
 });

@@ -1,4 +1,5 @@
 import { formatBytes, formatLatency } from "../format.ts";
+import { compact } from "./words.ts";
 
 /** One axis of a plot. */
 export interface Axis {
@@ -72,6 +73,11 @@ export function latencyAxis(all: readonly number[], what = "p99"): Axis {
 export function bytesAxis(all: readonly number[], title: string): Axis {
   const most = Math.max(1, ...all);
   return linearAxis(most, title, formatBytes, 1024 ** Math.floor(Math.log2(most) / 10));
+}
+
+/** For a run's samples. One that was taken just after the end lies in the margin. */
+export function secondsAxis(last: number): Axis {
+  return linearAxis(last / 1.02, "seconds", compact);
 }
 
 /** 1, 2 or 5 times a power of ten, at least `value`. */

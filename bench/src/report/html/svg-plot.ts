@@ -24,7 +24,8 @@ export interface Plot {
 
 const WIDTH = 400;
 const HEIGHT = 230;
-const LEFT = 60;
+/** Room for the longest label beside the axis, "1000 MiB". */
+const LEFT = 68;
 const BOTTOM = 40;
 const TOP = 26;
 /** Half of the longest label below the axis. */

@@ -4,7 +4,7 @@ import type { UsagePoint } from "../../compare/usage/usage-points.ts";
 import type { TimelinePoint } from "../../load/tally.ts";
 import { escapeHtml, formatList } from "../format.ts";
 import type { Summary } from "../summary.ts";
-import { type Axis, bytesAxis, latencyAxis, linearAxis, logAxis } from "./axis.ts";
+import { type Axis, bytesAxis, latencyAxis, linearAxis, logAxis, secondsAxis } from "./axis.ts";
 import { figure, lineOf } from "./series.ts";
 import { type Line, svgPlot } from "./svg-plot.ts";
 import { compact } from "./words.ts";
@@ -79,7 +79,7 @@ export function drawPlot(report: Comparison, summaries: readonly Summary[], plot
   const names = summaries.filter((summary) => !shown.includes(summary)).map(({ target }) => target);
   const lacking =
     names.length === 0 ? "" : `<p class="dim">No samples of ${escapeHtml(formatList(names))}.</p>`;
-  const { x = secondsAxis(lines) } = plot;
+  const { x = timeAxisOf(lines) } = plot;
   return figure(caption, svgPlot({ lines, x, y: plot.y(heightsOf(lines)) }), lacking);
 }
 
@@ -149,7 +149,7 @@ function disturbedPlots(report: Comparison, summaries: readonly Summary[]): stri
   const p99Axis = latencyAxis(heightsOf(shown.map(({ p99 }) => p99)), TAIL);
   const plots = shown.flatMap(({ result, rate, p99 }) => {
     const bands = (result.bands ?? []).map((at) => ({ from: at.fromMs / 1e3, to: at.toMs / 1e3 }));
-    const common = { x: secondsAxis(rates), bands, mark: result.seconds, height: SMALL_HEIGHT };
+    const common = { x: timeAxisOf(rates), bands, mark: result.seconds, height: SMALL_HEIGHT };
     return [
       figure(`${rate.label}: rate`, svgPlot({ ...common, lines: [rate], y: rateAxis })),
       figure(`${p99.label}: latency`, svgPlot({ ...common, lines: [p99], y: p99Axis })),
@@ -183,7 +183,7 @@ function storePlots(report: Comparison, summaries: readonly Summary[]): string {
     { caption: "engine lag", y: linearAxis(Math.max(4, ...heights(1)), "revisions", compact) },
     { caption: "latency", y: latencyAxis(heights(2).length > 0 ? heights(2) : [1], TAIL) },
   ];
-  const x = secondsAxis(shown.flatMap(({ lines }) => lines));
+  const x = timeAxisOf(shown.flatMap(({ lines }) => lines));
   const rows = shown.map(({ bands, lines }) =>
     kinds.map(({ caption, y }, i) => {
       const line = lines[i]!;
@@ -220,7 +220,6 @@ function heightsOf(lines: readonly Line[]): number[] {
   return lines.flatMap(({ points }) => points.map(([, y]) => y));
 }
 
-function secondsAxis(lines: readonly Line[]): Axis {
-  const last = Math.max(...lines.flatMap(({ points }) => points.map(([x]) => x)));
-  return linearAxis(last, "seconds", compact);
+function timeAxisOf(lines: readonly Line[]): Axis {
+  return secondsAxis(Math.max(...lines.flatMap(({ points }) => points.map(([x]) => x))));
 }
