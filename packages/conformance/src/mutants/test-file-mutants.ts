@@ -40,6 +40,7 @@ const REMOVE_INPUTS = "for (const input of inputs) await rm(this.path(input));";
 const HALF_MADE =
   'if ((await stat(this.path(name))).size > 0) throw corrupt("the manifest is missing");';
 const SEGMENT_BYTES = "const SEGMENT_BYTES = 2 << 20;";
+const LEAKED_ROTATION: Edit = ["await old?.close();", "(globalThis.leaked ??= []).push(old);"];
 const NO_MERGES: Edit = ["const MERGED_SEGMENTS = 4;", "const MERGED_SEGMENTS = Infinity;"];
 /** As a sort by name does, this puts 10.seg before 9.seg. It keeps the order of the others. */
 const TEN_BEFORE_NINE: Edit = [
@@ -325,10 +326,17 @@ export const FILE_MUTANTS: readonly Mutant[] = [
     // Node ends a process that leaves an open file to the garbage collector.
     "(globalThis.leaked ??= []).push(old);",
   ]),
-  segments("descriptors", "a rotation leaks", /^12 commits of 4 MB/, [
-    "await old?.close();",
-    "(globalThis.leaked ??= []).push(old);",
-  ]),
+  segments("descriptors", "a rotation leaks", /^12 commits of 4 MB/, LEAKED_ROTATION),
+  segments(
+    "descriptors",
+    "a rotation leaks, and merged files are removed late",
+    /^12 commits of 4 MB/,
+    LEAKED_ROTATION,
+    [
+      "for (const input of inputs) await rm(this.path(input));",
+      "for (const input of inputs) setTimeout(rm, 500, this.path(input), { force: true });",
+    ],
+  ),
 
   bitcask("defragment-full", "a merge ignores a short write", /defragmentation (on|with)/, [
     APPEND,

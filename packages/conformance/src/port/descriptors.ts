@@ -1,7 +1,7 @@
 import { readdirSync, readlinkSync, realpathSync } from "node:fs";
 import { dirname } from "node:path";
 import type { Backend, Engine } from "@kvorum/backends";
-import { systemCode } from "@kvorum/base";
+import { pause, systemCode } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { type ConformanceContext, collectNow, Violation } from "../context.ts";
 import { generation, noise, revisionKey } from "./model.ts";
@@ -18,6 +18,12 @@ const ROUNDS = 3;
 /** An engine may close a file a little later, in the background. */
 const SETTLE_MS = 1_000;
 const POLL_MS = 50;
+/**
+ * The descriptor of a rotated file shows as a leak only once the file is removed. An engine gets
+ * this long to merge and remove its files in the background.
+ */
+const MERGE_MS = 2_000;
+const ROTATIONS = "commits of 4 MB, after which an engine may rotate its files";
 
 interface Subject {
   readonly engine: Engine;
@@ -40,7 +46,7 @@ const USES: Readonly<Record<string, (subject: Subject, turn: number) => Promise<
     await view.scan("key")[Symbol.asyncIterator]().next();
     await view.close();
   },
-  async "commits of 4 MB, after which an engine may rotate its files"({ store }, turn) {
+  async [ROTATIONS]({ store }, turn) {
     for (let i = 0; i < 4; i++) {
       await store.commit([
         { bucket: "lease", key: Buffer.of(1), value: noise(1_100_000, turn + i) },
@@ -79,6 +85,7 @@ export function testDescriptors(context: ConformanceContext): void {
         const leaked = await leakOf(
           () => use(subject, ++turn),
           () => surplusDescriptors(parent).length + collected,
+          what === ROTATIONS ? MERGE_MS : 0,
         );
         context.noteProgress();
         if (leaked === undefined) continue;
@@ -100,19 +107,21 @@ export function testDescriptors(context: ConformanceContext): void {
 
 /**
  * Repeats `use`.
+ * @param delayMs how long a leak may take to show
  * @returns how many descriptors it leaked; undefined if their number stopped growing
  */
-async function leakOf(use: () => Promise<unknown>, count: () => number) {
+async function leakOf(use: () => Promise<unknown>, count: () => number, delayMs: number) {
   const first = count();
   for (let round = 0; round < ROUNDS; round++) {
     const limit = count() + REPEATS / 2;
     for (let i = 0; i < REPEATS; i++) await use();
+    if (delayMs > 0 && count() < limit) await pause(nodeClock, delayMs);
     // Only the last round waits for files to close in the background. The other rounds don't,
     // because during a wait the garbage collector may close leaked descriptors and so hide the
     // leak.
     const patienceMs = round === ROUNDS - 1 ? SETTLE_MS : 0;
     for (let waitedMs = 0; count() >= limit && waitedMs < patienceMs; waitedMs += POLL_MS) {
-      await new Promise<void>((resolve) => nodeClock.after(POLL_MS, resolve));
+      await pause(nodeClock, POLL_MS);
     }
     if (count() < limit) return undefined;
   }
