@@ -9,10 +9,10 @@ import { startKvorum } from "../support/processes.ts";
 /** The page on the client, compiled as one program and run: it prints what its comments say. */
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const cache = join(root, "node_modules", ".cache");
-mkdirSync(cache, { recursive: true });
-// Inside the workspace, where the packages are found.
-const directory = mkdtempSync(join(cache, "client-page-"));
+const ignored = join(root, ".kvorum");
+mkdirSync(ignored, { recursive: true });
+// Inside the package, "kvorum/client" names the built client and the types that users get.
+const directory = mkdtempSync(join(ignored, "client-page-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 const STRICT = ["--strict", "--module", "nodenext", "--target", "es2023", "--types", "node"];
@@ -23,9 +23,7 @@ test("the examples of the page on the client compile, run and print what they sa
   const expected = [...program.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)];
   expect(expected.length).toBeGreaterThan(8);
   const node = await startKvorum("memory");
-  const text = program
-    .replaceAll('"kvorum/client"', '"@kvorum/client"')
-    .replace('"127.0.0.1:2379"', JSON.stringify(node.endpoint));
+  const text = program.replace('"127.0.0.1:2379"', JSON.stringify(node.endpoint));
   writeFileSync(join(directory, "page.mts"), text);
   const run = promisify(execFile);
   const tsc = join(root, "node_modules", ".bin", "tsc");
