@@ -61,7 +61,7 @@ spec:
                 matchLabels: { app.kubernetes.io/name: kvorum }
       containers:
         - name: kvorum
-          image: registry.example.com/kvorum:0.6.0
+          image: registry.example.com/kvorum:0.7.0
           env:
             - name: ETCD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
