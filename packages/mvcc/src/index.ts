@@ -47,6 +47,7 @@ export type { StoreCounters, StoreTimings } from "./store-state.ts";
 export { RecordSum } from "./txn/record-sum.ts";
 export type { SlicedWrite } from "./txn/sliced-write.ts";
 export type { PastEvents, Revision, WatchSink } from "./types.ts";
+export type { PrefixCount, PrefixCounts } from "./usage/prefix-counts.ts";
 export { type Interval, IntervalTree } from "./watch/interval-tree.ts";
 export type { ResponsePiece, WatchOutput } from "./watch/output.ts";
 export { WatchHub } from "./watch/watch-hub.ts";

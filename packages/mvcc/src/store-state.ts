@@ -11,6 +11,7 @@ import type { RemainingKeyCounts } from "./read/remaining-key-counts.ts";
 import type { Slab } from "./record/slab.ts";
 import type { RecordSum } from "./txn/record-sum.ts";
 import type { StrayRecord, WatchSink } from "./types.ts";
+import type { PrefixCounts } from "./usage/prefix-counts.ts";
 
 /**
  * Counts for the metrics since the member started. A store that replaces another continues them.
@@ -95,6 +96,8 @@ export interface StoreState {
   readonly counters: StoreCounters;
   readonly sum: RecordSum;
   readonly timings: StoreTimings | undefined;
+  /** Undefined until somebody asks for them. */
+  prefixCounts: PrefixCounts | undefined;
   pausedWrite: PausedWrite | undefined;
   currentRevision: MainRevision;
   /** -1 when never compacted. */

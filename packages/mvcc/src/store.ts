@@ -42,6 +42,7 @@ import { TxnApply } from "./txn/txn-apply.ts";
 import { TxnRead } from "./txn/txn-read.ts";
 import { checkPut, WriteTransaction } from "./txn/write-transaction.ts";
 import type { KeyAt, PastEvents, UnreadKeyValues, WatchSource } from "./types.ts";
+import { PrefixCounts } from "./usage/prefix-counts.ts";
 
 export interface StoreStat extends Readonly<StoreCounters> {
   /** Keys that exist at the current revision. */
@@ -101,6 +102,7 @@ export class Store implements WatchSource {
       counters,
       sum: options.sum ?? new RecordSum(),
       timings: options.timings,
+      prefixCounts: undefined,
       pausedWrite: undefined,
       currentRevision: restored.currentRevision,
       compactRevision: restored.compactRevision,
@@ -430,6 +432,12 @@ export class Store implements WatchSource {
     reader: RangeReader,
   ): MainRevision | Promise<MainRevision> {
     return visitKeySizes(this.#state, { ranges, visitor }, reader);
+  }
+
+  /** The live keys and bytes under chosen prefixes. */
+  get prefixCounts(): PrefixCounts {
+    this.#state.prefixCounts ??= new PrefixCounts(this.#state);
+    return this.#state.prefixCounts;
   }
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {

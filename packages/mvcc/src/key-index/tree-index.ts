@@ -207,6 +207,11 @@ export class TreeIndex {
     leaf.isMarked ||= entries.hasTombstone(handle);
   }
 
+  /** The lease that a live key is attached to; 0n is "none". */
+  leaseOf(key: string): bigint {
+    return this.#entries.leaseOf(this.#tree.get(key)!);
+  }
+
   isLive(key: string): boolean {
     const handle = this.#tree.get(key);
     return handle !== undefined && this.#entries.isLive(handle);

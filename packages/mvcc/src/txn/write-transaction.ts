@@ -17,8 +17,10 @@ import {
   writeKeyAlone,
   writeKeyValue,
 } from "../record/key-value.ts";
+import { storedBytes } from "../record/revision-key.ts";
 import type { StoreState } from "../store-state.ts";
 import type { Revision } from "../types.ts";
+import { addKey } from "../usage/prefix-counts.ts";
 import { PreviousRecords } from "./previous-records.ts";
 import { RevisionEventList } from "./revision-event-list.ts";
 
@@ -169,9 +171,13 @@ export class WriteTransaction {
     }
   }
 
-  /** Completes a deletion, once the index holds the tombstone at the next sub. */
+  /**
+   * Completes a deletion, once the index holds the tombstone at the next sub, and `found` the key's
+   * last revision.
+   */
   #deleted(key: string, lease: bigint): void {
-    const { records, reader, leases, sum } = this.#state;
+    const { records, reader, leases, sum, prefixCounts } = this.#state;
+    prefixCounts?.deleted(key, found);
     const main = this.#main;
     const sub = this.#sub++;
     const { bytes, start, end } = records.addRecord(main, sub, sizeOfKeyAlone(key), true);
@@ -184,12 +190,13 @@ export class WriteTransaction {
   }
 
   #put(key: Uint8Array, value: Uint8Array, lease: bigint): void {
-    const { index, records, reader, leases, counters, slab, sum } = this.#state;
+    const { index, records, reader, leases, counters, slab, sum, prefixCounts } = this.#state;
     const main = this.#main;
     const sub = this.#sub++;
     // ignore_lease may carry over a lease that is gone: the record names it, nothing is attached.
     const attached = lease !== 0n && leases.has(lease) ? lease : 0n;
     const known = reader.latest.seek(key);
+    const counts = prefixCounts?.removeReplaced(key, known);
     const outcome =
       known !== undefined
         ? index.putLive(known, main, sub, attached)
@@ -198,6 +205,7 @@ export class WriteTransaction {
     const fields = { key, createRevision: created, modRevision: main, version, value, lease };
     const location = records.addRecord(main, sub, sizeOfKeyValue(fields), false);
     writeKeyValue(fields, location.bytes, location.start);
+    if (counts !== undefined) addKey(counts, storedBytes(location.end - location.start, false));
     sum.add(location.bytes, location.start, location.end);
     reader.latest.putSought(key, location, outcome.entry);
     counters.puts++;
