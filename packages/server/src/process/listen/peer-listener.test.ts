@@ -55,3 +55,14 @@ it.each(["Origin: http://a.example", "Sec-Fetch-Site: none", "User-Agent: Mozill
     expect(onHead).not.toHaveBeenCalled();
   },
 );
+
+it.each([
+  [403, "a.example:2380", "Accept-Encoding: gzip, deflate"],
+  [403, "a.example:2380", "Accept-Encoding: identity\r\nRange: bytes=0-"],
+  // As an etcd member sends it.
+  [200, "a.example:2380", "Accept-Encoding: gzip"],
+  [200, "10.0.0.1:2380", "Accept-Encoding: gzip, deflate"],
+])("a read with any User-Agent gets %i at %s with %j", async (status, host, headers) => {
+  const head = `GET /members HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: any\r\n${headers}\r\n\r\n`;
+  expect(await sayAndWait(head)).toMatch(new RegExp(`^HTTP/1.1 ${status}`));
+});

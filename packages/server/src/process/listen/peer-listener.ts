@@ -2,7 +2,11 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from "n
 import { startLivenessTimer, type Timer } from "@kvorum/base";
 import { nodeClock, TIMER_MS_MAX } from "@kvorum/base/node";
 import { peerLimits } from "../../replication/peer/limits.ts";
-import { isOfBrowser } from "../../shared/http/browser-request.ts";
+import {
+  isOfBrowser,
+  mayBeReadOfPage,
+  namesThisMachine,
+} from "../../shared/http/browser-request.ts";
 import { OpenResponses } from "../../shared/http/open-responses.ts";
 import { respondError } from "../../shared/http/respond.ts";
 import { createSocketHttp } from "../../shared/http/socket-http.ts";
@@ -48,7 +52,7 @@ export class PeerListener {
       (request, response) => {
         this.#boundBody(request, response);
         // The port has no user accounts, and nothing for a web page.
-        if (isOfBrowser(request)) respondError(response, 403, "the peer port serves no browsers");
+        if (mayBeOfPage(request)) respondError(response, 403, "the peer port serves no browsers");
         else handle(request, response);
       },
       {
@@ -90,4 +94,10 @@ export class PeerListener {
     request.once("end", stop);
     response.once("close", stop);
   }
+}
+
+/** A page can read the port as its own origin only by a name that its site points here. */
+function mayBeOfPage(request: IncomingMessage): boolean {
+  if (isOfBrowser(request)) return true;
+  return mayBeReadOfPage(request) && !namesThisMachine(request.headers.host ?? "");
 }

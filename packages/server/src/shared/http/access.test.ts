@@ -28,7 +28,7 @@ beforeEach(async () => {
   };
   server = createServer((asked, response) => {
     Object.defineProperty(asked.socket, "localAddress", { value: localAddress });
-    if (!new AccessControl(options).admits(asked, response, "/v3/kv/put")) return;
+    if (!new AccessControl(options).admits(asked, response, asked.url!)) return;
     methods.push(asked.method!);
     response.end();
   });
@@ -37,9 +37,10 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-function ask(method: string, headers: Record<string, string>) {
+function ask(method: string, headers: Record<string, string>, path = "/v3/kv/put") {
+  const options = { host: "127.0.0.1", port, path, method, headers, agent: false };
   return new Promise<{ status: number; allowed: string | undefined }>((resolve, reject) => {
-    const sent = request({ host: "127.0.0.1", port, method, headers, agent: false }, (response) => {
+    const sent = request(options, (response) => {
       response.resume();
       const allowed = response.headers["access-control-allow-origin"];
       resolve({ status: response.statusCode!, allowed });
@@ -104,6 +105,33 @@ describe("a name that a site's owner let point to this machine", () => {
     for (const host of ["localhost:1", "a.localhost", "[::1]", "127.0.0.1", "this-machine:2379"]) {
       expect(await ask("GET", { ...browser, host })).toMatchObject({ status: 200 });
     }
+  });
+
+  describe("with a User-Agent of the page's choice", () => {
+    const page = { host: "evil.example", "user-agent": "curl/8" };
+    const compressed = { ...page, "accept-encoding": "gzip, deflate" };
+    const ranged = { ...page, "accept-encoding": "identity", range: "bytes=0-" };
+
+    it.each(["/v2/keys/a", "/ui/api/members", "/debug/vars", "/metrics", "/health/../v2/keys"])(
+      "is refused at %s",
+      async (path) => {
+        expect(await ask("GET", compressed, path)).toMatchObject({ status: 421 });
+        expect(await ask("HEAD", ranged, path)).toMatchObject({ status: 421 });
+      },
+    );
+
+    it.each([
+      ["Prometheus", "GET", "/metrics", { ...page, "accept-encoding": "gzip" }],
+      ["urllib3", "GET", "/v2/keys/a", { ...page, "accept-encoding": "identity" }],
+      ["Node's fetch", "GET", "/metrics", { ...compressed, "sec-fetch-mode": "cors" }],
+      ["a write of Python's requests", "POST", "/v3/kv/put", compressed],
+      ["its read at an address", "GET", "/metrics", { ...compressed, host: "10.0.0.1:2379" }],
+      ["its look at the version", "GET", "/version", compressed],
+      ["its health check", "GET", "/health", compressed],
+      ["its probe", "GET", "/readyz/linearizable_read", compressed],
+    ])("is not suspected of %s", async (_, method, path, headers) => {
+      expect(await ask(method, headers, path)).toMatchObject({ status: 200 });
+    });
   });
 
   describe("at another address than loopback", () => {

@@ -1,7 +1,13 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { Logger } from "../observe/logger.ts";
-import { hostName, isOfBrowser, isOfOtherSite, namesThisMachine } from "./browser-request.ts";
+import {
+  hostName,
+  isOfBrowser,
+  isOfOtherSite,
+  mayBeReadOfPage,
+  namesThisMachine,
+} from "./browser-request.ts";
 import type { HttpRequest, HttpResponse } from "./handler.ts";
 import { respondError } from "./respond.ts";
 
@@ -29,6 +35,9 @@ export interface AccessOptions {
 /** Names that nobody can register in the public DNS: those without a dot, and reserved domains. */
 const PRIVATE_NAME = /^[^.]+$|\.(internal|local|home\.arpa)$/;
 
+/** Monitors of every kind read these, and they show nothing of the store. */
+const MONITORED_PATH = /^\/(health|version|(livez|readyz)(\/\w+)?)$/;
+
 const COMMON_NAME =
   "CommonName of client sending a request against gateway will be ignored and not used as expected";
 
@@ -55,7 +64,7 @@ export class AccessControl {
    */
   admits(request: HttpRequest, response: HttpResponse, path: string): boolean {
     if (!(request.socket instanceof TLSSocket)) {
-      if (!this.#admitsHost(request, response)) return false;
+      if (!this.#admitsHost(request, response, path)) return false;
     } else if (path.startsWith("/v3/") && this.#hasCommonName(request.socket)) {
       respondError(response, 400, COMMON_NAME);
       return false;
@@ -71,10 +80,11 @@ export class AccessControl {
     return false;
   }
 
-  #admitsHost(request: HttpRequest, response: HttpResponse): boolean {
+  #admitsHost(request: HttpRequest, response: HttpResponse, path: string): boolean {
     if (this.#allowsAllHosts) return true;
     const host = hostName(request.headers.host ?? "");
-    if (this.#options.hostWhitelist?.includes(host) ?? !this.#mayBeRebound(request)) return true;
+    const { hostWhitelist } = this.#options;
+    if (hostWhitelist?.includes(host) ?? !this.#mayBeRebound(request, path)) return true;
     const message = "rejecting HTTP request to prevent DNS rebinding attacks";
     this.#options.logger.warn(message, { host });
     respondError(response, 421, rebindingText(host));
@@ -85,8 +95,9 @@ export class AccessControl {
    * Whether this may come from a page whose site has pointed its own name at this server. Such a
    * page can add headers like X-Forwarded-Proto, so only those that the browser controls count.
    */
-  #mayBeRebound(request: HttpRequest): boolean {
-    if (!isOfBrowser(request)) return false;
+  #mayBeRebound(request: HttpRequest, path: string): boolean {
+    const isSuspect = mayBeReadOfPage(request) && !MONITORED_PATH.test(path);
+    if (!isSuspect && !isOfBrowser(request)) return false;
     const { host = "", origin, "sec-fetch-site": site } = request.headers;
     // A page with TLS has checked the certificate of a proxy. Its reads have no Origin, but browsers
     // send Sec-Fetch-Site only over TLS and to localhost.

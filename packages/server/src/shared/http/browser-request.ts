@@ -14,13 +14,29 @@ export function isOfOtherSite({ headers }: HttpRequest): boolean {
   return origin.replace(/^https?:\/\//, "") !== headers.host;
 }
 
-/** Whether a browser sent this; a few other programs call themselves one. */
+/**
+ * Whether the sender says that it is a browser, as a few other programs do too. A page can set
+ * User-Agent, so false proves nothing of a read: see `mayBeReadOfPage`.
+ */
 export function isOfBrowser({ headers }: HttpRequest): boolean {
   // Not its other Sec-Fetch headers: scripts in Node send some of those.
   if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
   const agent = String(headers["user-agent"] ?? "");
   // Uptime monitors call themselves "Mozilla/5.0 (compatible; …)".
   return agent.startsWith("Mozilla/") && !/PowerShell\/|\(compatible;/.test(agent);
+}
+
+/**
+ * Whether this may be a page's read of its own origin without TLS, which has neither Origin nor
+ * Sec-Fetch-Site. Only headers that the Fetch standard forbids a page to set can rule that out.
+ * Browsers accept "deflate", except in a request for a range. Go's programs and curl don't, but
+ * Python's requests does, and can't be told from a page.
+ */
+export function mayBeReadOfPage({ method, headers }: HttpRequest): boolean {
+  if (method !== "GET" && method !== "HEAD") return false;
+  // A browser sends this only with Sec-Fetch-Site. Node's fetch sends it alone.
+  if (headers["sec-fetch-mode"] !== undefined) return false;
+  return headers.range !== undefined || String(headers["accept-encoding"]).includes("deflate");
 }
 
 /** Without the port; IPv6 addresses lose their brackets, as Go's SplitHostPort does it. */
