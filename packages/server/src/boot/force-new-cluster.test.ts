@@ -219,3 +219,12 @@ test("after a snapshot its configuration counts, with the changes since", async 
   const forced = await force({ ...log, confState, compacted, entries, hardState }, 10);
   expect(shown(forced.entries)).toEqual(["11@4 RemoveNode 1", "12@5 jump", "13@5 RemoveNode 7"]);
 });
+
+test("the last voter is still a member after its removal was committed and refused", async () => {
+  const entries = [
+    change(1, ConfChangeType.AddNode, SELF),
+    change(2, ConfChangeType.RemoveNode, SELF),
+  ];
+  const forced = await force(await logWith({ term: 1, vote: 0n, commit: 2 }, entries), 2);
+  expect(forced.entries).toEqual(entries);
+});

@@ -17,6 +17,7 @@ import { StorageError } from "../data-dir/storage-error.ts";
 import type { Position } from "../data-dir/stores/position.ts";
 import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.ts";
+import { isLastVoterOf } from "../replication/membership/last-voter.ts";
 import { promotionOf } from "../replication/membership/promotion.ts";
 import { memberToJson } from "../shared/cluster/cluster-member.ts";
 import type { Logger } from "../shared/observe/logger.ts";
@@ -168,6 +169,7 @@ function membersOf(
     // Joint changes have entries of another type, and no member proposes any.
     assert(change !== undefined && "type" in change, "a conf change entry holds a conf change");
     if (change.type === ConfChangeType.RemoveNode) {
+      if (isLastVoterOf(change.nodeId, members)) continue;
       if (members.delete(change.nodeId)) removed.add(change.nodeId);
     } else if (change.type !== ConfChangeType.UpdateNode) {
       members.set(change.nodeId, change.type === ConfChangeType.AddNode);

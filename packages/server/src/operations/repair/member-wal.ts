@@ -26,6 +26,7 @@ import { readPosition } from "../../data-dir/stores/position.ts";
 import type { EntryReader, WantedEntries } from "../../data-dir/wal/entry-reader.ts";
 import { readOutline, type WalOutline } from "../../data-dir/wal/read-wal.ts";
 import { FOUNDING_TERM, type WalSnapshot } from "../../data-dir/wal/records.ts";
+import { isLastVoterOf } from "../../replication/membership/last-voter.ts";
 import { memberFromJson } from "../../shared/cluster/cluster-member.ts";
 
 export interface WalMember {
@@ -138,6 +139,7 @@ export class MemberWal {
         context.length > 0 ? memberFromJson(Buffer.from(context).toString()) : undefined;
       if (named?.peerUrls.length) urls.set(nodeId, named.peerUrls);
       if (entry.index <= start.index || type === ConfChangeType.UpdateNode) continue;
+      if (type === ConfChangeType.RemoveNode && isLastVoterOf(nodeId, isVoter)) continue;
       if (type === ConfChangeType.RemoveNode) isVoter.delete(nodeId);
       else isVoter.set(nodeId, type === ConfChangeType.AddNode || isVoter.get(nodeId) === true);
     }

@@ -9,6 +9,7 @@ import { correctPeerUrls } from "../../replication/membership/correct-peer-urls.
 import { awaitFounders, promoteSelf } from "../../replication/membership/join/finish-join.ts";
 import { Sponsor } from "../../replication/membership/join/sponsor.ts";
 import { joinTiming } from "../../replication/membership/join/waiting.ts";
+import { isLastVoter } from "../../replication/membership/last-voter.ts";
 import type { MembershipParts } from "../../replication/membership/wire-membership.ts";
 import type { PendingJump } from "./pending-jump.ts";
 
@@ -69,9 +70,7 @@ export class JoinAndLeave {
    * @throws Error if it is the last voter; ApiError if the cluster refuses or does not respond
    */
   async leave(): Promise<void> {
-    const { id } = this.#wiring.consensus.node;
-    if (this.#parts.cluster.voters().every((voter) => voter.id === id))
-      throw new Error("the last voter can't leave its cluster: stop it instead");
+    this.#refuseLastVoter();
     const { promise: left, resolve } = Promise.withResolvers<void>();
     this.#onLeft = resolve;
     try {
@@ -80,6 +79,8 @@ export class JoinAndLeave {
       await left;
     } catch (error) {
       this.#onLeft = undefined;
+      // The others may have left meanwhile.
+      this.#refuseLastVoter();
       throw error;
     }
   }
@@ -92,6 +93,11 @@ export class JoinAndLeave {
 
   stop(): void {
     this.#stopping.abort(apiError("stopped"));
+  }
+
+  #refuseLastVoter(): void {
+    if (isLastVoter(this.#wiring.consensus.node.id, this.#parts.cluster.voters()))
+      throw new Error("the last voter can't leave its cluster: stop it instead");
   }
 
   async #proposeRemoval(): Promise<void> {

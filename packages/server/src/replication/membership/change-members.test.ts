@@ -76,6 +76,14 @@ describe("removing", () => {
     expect(update(2n, ["http://x"])).toEqual(refused("memberNotFound"));
     expect(remove(9n)).toEqual(refused("memberNotFound"));
   });
+
+  test("spares the last voter, also beside a learner", () => {
+    addLearner(2n);
+    expect(remove(1n)).toEqual(refused("notEnoughStarted"));
+    expect(remove(2n)).toEqual(ok("remove"));
+    expect(remove(1n)).toEqual(refused("notEnoughStarted"));
+    expect(cluster.isRemoved(1n)).toBe(false);
+  });
 });
 
 describe("updating", () => {

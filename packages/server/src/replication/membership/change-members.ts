@@ -2,6 +2,7 @@ import type { ApiErrorName } from "@kvorum/api";
 import { type ConfChange, ConfChangeType } from "@kvorum/raft";
 import type { Cluster } from "../../shared/cluster/cluster.ts";
 import { type MemberJson, memberFromJson } from "../../shared/cluster/cluster-member.ts";
+import { isLastVoter } from "./last-voter.ts";
 
 /** What applying a conf change came to; a refused one is applied to the core with node id 0. */
 export type ConfChangeOutcome =
@@ -31,6 +32,8 @@ export function changeMembers(
     case ConfChangeType.RemoveNode:
       if (cluster.member(change.nodeId) === undefined)
         return { ok: false, error: "memberNotFound" };
+      if (isLastVoter(change.nodeId, cluster.voters()))
+        return { ok: false, error: "notEnoughStarted" };
       cluster.remove(change.nodeId);
       return { ok: true, kind: "remove" };
     case ConfChangeType.UpdateNode:

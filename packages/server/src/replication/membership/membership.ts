@@ -7,6 +7,7 @@ import { memberId } from "../../shared/cluster/ids.ts";
 import { parseListenUrls } from "../../shared/config/listen-url.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { Caller, ConfChanges } from "./conf-changes.ts";
+import { isLastVoter } from "./last-voter.ts";
 import { promotionOf } from "./promotion.ts";
 import { type ClusterHealth, checkAdd, checkPromote, checkRemove } from "./reconfiguration.ts";
 
@@ -71,10 +72,12 @@ export class Membership {
 
   /** This and all others resolve to the members after the change. */
   async remove(id: MemberId, caller: Caller): Promise<readonly ClusterMember[]> {
-    const { changes, health } = this.#options;
-    const check = this.#strictly("remove", { "member-id": hexId(id) }, () =>
+    const { cluster, changes, health } = this.#options;
+    const isRefused = this.#strictly("remove", { "member-id": hexId(id) }, () =>
       checkRemove(health(), id),
     );
+    const check = () =>
+      isRefused() ?? (isLastVoter(id, cluster.voters()) ? "notEnoughStarted" : undefined);
     const change = { type: ConfChangeType.RemoveNode, nodeId: id, context: new Uint8Array(0) };
     await changes.propose(change, { check, caller });
     return this.members();
