@@ -64,6 +64,21 @@ describe("DataReceiver", () => {
     }
   });
 
+  it("reuses its memory however many responses a server interleaves", () => {
+    const receiver = new DataReceiver(openForever);
+    const memories = new Set<ArrayBufferLike>();
+    const calls = Array.from({ length: 50 }, (_, i) => ({
+      ...recorder(2 * i + 1, false),
+      onMessage: (bytes: Buffer) => void memories.add(bytes.buffer),
+    }));
+    const bytes = framed(Buffer.alloc(100));
+    for (let round = 0; round < 3; round++) {
+      for (const call of calls) receiver.push(call, bytes, 0, 50);
+      for (const call of calls) receiver.push(call, bytes, 50, bytes.length);
+    }
+    expect(memories.size).toBe(calls.length);
+  });
+
   it("hands nothing more to a call that ended in between", () => {
     const call = recorder(1, false);
     const isOpen = (): boolean => call.seen.length < 2;

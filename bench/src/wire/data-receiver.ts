@@ -1,9 +1,6 @@
 import type { Call, CallConnection } from "./call.ts";
 import { MESSAGE_PREFIX_BYTES, MessageAssembler, messageEnd } from "./message-assembler.ts";
 
-/** Idle assemblers kept, with their memory, for the next messages that are cut. */
-const SPARE_MAX = 16;
-
 /**
  * Cuts the DATA of a connection's streams into messages. They are read where they lie; only those
  * that a frame's end cuts are put together elsewhere.
@@ -12,6 +9,10 @@ export class DataReceiver {
   readonly #connection: CallConnection;
   /** By stream id; only while a message is cut. */
   readonly #assemblers = new Map<number, MessageAssembler>();
+  /**
+   * Idle assemblers keep their memory. There are at most as many as the connection has had open
+   * streams, since a server may interleave the responses of all of them.
+   */
   readonly #spare: MessageAssembler[] = [];
 
   constructor(connection: CallConnection) {
@@ -73,6 +74,6 @@ export class DataReceiver {
 
   #giveBack(streamId: number, assembler: MessageAssembler): void {
     this.#assemblers.delete(streamId);
-    if (this.#spare.length < SPARE_MAX) this.#spare.push(assembler);
+    this.#spare.push(assembler);
   }
 }

@@ -1,6 +1,8 @@
 import { createPrng } from "@kvorum/base";
 import { testSeed } from "@kvorum/base/testing";
+import { Flag, FrameType } from "@kvorum/grpc/http2";
 import { describe, expect, it } from "vitest";
+import { FrameReader } from "./frame-reader.ts";
 import { MessageAssembler, messageEnd } from "./message-assembler.ts";
 import { SendQueue } from "./send-queue.ts";
 
@@ -16,6 +18,42 @@ function cut(bytes: Buffer, prng: ReturnType<typeof createPrng>, longest: number
   }
   return parts;
 }
+
+describe("FrameReader", () => {
+  it.each([1, 8, 30, 1000])("delivers all frames from reads of up to %i bytes", (longest) => {
+    const prng = createPrng(seed);
+    const frames = Array.from({ length: 200 }, (_, i) => ({
+      type: prng.below(2) === 0 ? FrameType.DATA : FrameType.HEADERS,
+      flags: Flag.END_STREAM | (prng.below(3) === 0 ? Flag.PADDED : 0),
+      streamId: 2 ** 24 + i,
+      payload: Buffer.from(Array.from({ length: prng.below(40) }, () => prng.below(256))),
+    }));
+    const bytes = Buffer.concat(
+      frames.flatMap(({ type, flags, streamId, payload }) => {
+        const header = Buffer.from([0, 0, payload.length, type, flags, 0, 0, 0, 0]);
+        header.writeUInt32BE(streamId, 5);
+        return [header, payload];
+      }),
+    );
+    const seen: typeof frames = [];
+    let parts: Buffer[] = [];
+    const reader = new FrameReader((type, flags, streamId, read, start, end) => {
+      parts.push(Buffer.from(read.subarray(start, end)));
+      if (flags === Flag.NONE) return;
+      if (type !== FrameType.DATA || flags & Flag.PADDED) expect(parts).toHaveLength(1);
+      seen.push({ type: type as 0, flags, streamId, payload: Buffer.concat(parts) });
+      parts = [];
+    });
+    const shared = Buffer.alloc(longest + 20);
+    for (const read of cut(bytes, prng, longest)) reader.push(shared, read.copy(shared));
+    expect(seen).toEqual(frames);
+  });
+
+  it("refuses a frame above the size that the client allows", () => {
+    const header = Buffer.from([0, 0x40, 1, 0, 0, 0, 0, 0, 1]);
+    expect(() => new FrameReader(() => undefined).push(header, 9)).toThrow("frame of 16385 bytes");
+  });
+});
 
 describe("MessageAssembler", () => {
   it.each([1, 4, 7, 1000])("puts messages together from pieces of up to %i bytes", (longest) => {

@@ -7,9 +7,7 @@ import {
   CLIENT_PREFACE,
   ErrorCode,
   Flag,
-  FRAME_BYTES_MIN,
   FRAME_HEADER_BYTES,
-  FrameParser,
   FrameType,
   HpackDecoder,
   Http2Error,
@@ -26,6 +24,7 @@ import {
 import { BenchError } from "../bench-error.ts";
 import { type Call, GrpcStatus } from "./call.ts";
 import { DataReceiver } from "./data-receiver.ts";
+import { FrameReader } from "./frame-reader.ts";
 import { MESSAGE_PREFIX_BYTES } from "./message-assembler.ts";
 import { RequestHeads } from "./request-heads.ts";
 import { SendQueue } from "./send-queue.ts";
@@ -64,7 +63,6 @@ const CHUNKS = new ChunkPool(64 * 1024);
 const HEADER_TABLE_BYTES = 4096;
 const HEADER_LIST_BYTES_MAX = 1024 * 1024;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
-const NO_BYTES = Buffer.alloc(0);
 /** The last stream id of a GOAWAY that only warns of another one, RFC 9113 section 6.8. */
 const STREAM_ID_MAX = 2 ** 31 - 1;
 /** Several round trips, even to another continent. */
@@ -96,7 +94,7 @@ export class Http2Session {
     tableBytesMax: HEADER_TABLE_BYTES,
     listBytesMax: HEADER_LIST_BYTES_MAX,
   });
-  readonly #parser: FrameParser;
+  readonly #frames = new FrameReader(this.#onFrame.bind(this));
   readonly #silence: SilenceWatch;
   #silenceTimer: Timer | undefined;
   #probeTimer: Timer | undefined;
@@ -123,8 +121,6 @@ export class Http2Session {
     this.#silence = new SilenceWatch(options.silenceMsMax ?? SILENCE_MS_MAX);
     this.#token = options.token;
     this.arrivedMs = options.nowMs();
-    const sink = { onFrame: this.#onFrame.bind(this) };
-    this.#parser = new FrameParser(sink, FRAME_BYTES_MIN, NO_BYTES);
   }
 
   /**
@@ -304,7 +300,7 @@ export class Http2Session {
     this.arrivedMs = this.#nowMs();
     this.#isInTurn = true;
     try {
-      this.#parser.push(bytes.subarray(0, length));
+      this.#frames.push(bytes, length);
     } catch (error) {
       const isProtocol = error instanceof BenchError && error.code === "PROTOCOL";
       if (!isProtocol && !(error instanceof Http2Error)) throw error;

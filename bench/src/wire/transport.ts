@@ -1,5 +1,10 @@
-import { connect as connectTcp, type Socket } from "node:net";
-import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
+import { connect as connectTcp, type OnReadOpts, type Socket } from "node:net";
+import {
+  type ConnectionOptions,
+  connect as connectTls,
+  createSecureContext,
+  type SecureContext,
+} from "node:tls";
 import { messageOf } from "@kvorum/base";
 import { checkServerName, explainUntrusted, systemTrustContext } from "@kvorum/base/node";
 
@@ -28,12 +33,10 @@ export interface TransportOptions {
 const READ_BYTES = 256 * 1024;
 let readBuffer: Buffer | undefined;
 
-/**
- * Connects a socket that reads into one shared buffer, so that reading allocates nothing. TLS has
- * no such way in Node and allocates its chunks.
- */
+/** Connects a socket that reads into one shared buffer, so that reading allocates nothing. */
 export function openTransport(options: TransportOptions): Socket {
-  const socket = options.tls === undefined ? openPlain(options) : openTls(options, options.tls);
+  const common = { ...addressOf(options.endpoint), onread: readingInto(options.onBytes) };
+  const socket = options.tls === undefined ? connectTcp(common) : openTls(common, options.tls);
   let reason = "the server closed the connection";
   socket.setNoDelay(true);
   socket.once(options.tls === undefined ? "connect" : "secureConnect", options.onOpen);
@@ -51,31 +54,27 @@ export function addressOf(endpoint: string): { path: string } | { host: string; 
   return { host, port: Number(endpoint.slice(split + 1)) };
 }
 
-function openPlain({ endpoint, onBytes }: TransportOptions): Socket {
+function readingInto(onBytes: TransportOptions["onBytes"]): OnReadOpts {
   readBuffer ??= Buffer.allocUnsafeSlow(READ_BYTES);
   const shared = readBuffer;
-  return connectTcp({
-    ...addressOf(endpoint),
-    onread: {
-      buffer: shared,
-      callback: (length) => {
-        onBytes(shared, length);
-        return true;
-      },
+  return {
+    buffer: shared,
+    callback: (length) => {
+      onBytes(shared, length);
+      return true;
     },
-  });
+  };
 }
 
-function openTls({ endpoint, onBytes }: TransportOptions, tls: TlsOptions): Socket {
+function openTls(common: ConnectionOptions, tls: TlsOptions): Socket {
   const socket = connectTls({
-    ...addressOf(endpoint),
+    ...common,
     ALPNProtocols: ["h2"],
     rejectUnauthorized: tls.skipVerify !== true,
     secureContext: contextOf(tls),
     checkServerIdentity: checkServerName,
   });
   explainUntrusted(socket, "give its CA with --cacert");
-  socket.on("data", (bytes: Buffer) => onBytes(bytes, bytes.length));
   return socket;
 }
 
