@@ -26,18 +26,15 @@ const EMPTY = Buffer.alloc(0);
 export class FrameParser {
   readonly #sink: FrameSink;
   readonly #frameBytesMax: number;
-  readonly #preface: Uint8Array;
   #prefaceSeen = 0;
   /** The buffer for an incomplete frame: first sized for its header, then for the whole frame. */
   #partial: Buffer = EMPTY;
   #partialFilled = 0;
   #stopped = false;
 
-  /** @param preface what comes before the frames; a server sends none */
-  constructor(sink: FrameSink, frameBytesMax: number, preface: Uint8Array = PREFACE) {
+  constructor(sink: FrameSink, frameBytesMax: number) {
     this.#sink = sink;
     this.#frameBytesMax = frameBytesMax;
-    this.#preface = preface;
   }
 
   /** Drops all further input, including the rest of the current chunk. */
@@ -53,7 +50,7 @@ export class FrameParser {
    */
   push(chunk: Buffer, start = 0, framesMax = Number.POSITIVE_INFINITY): number {
     let offset = start;
-    if (this.#prefaceSeen < this.#preface.length) offset = this.#readPreface(chunk);
+    if (this.#prefaceSeen < PREFACE.length) offset = this.#readPreface(chunk);
     if (this.#partial.length > 0) offset = this.#completePartial(chunk, offset);
     const end = chunk.length;
     for (let left = framesMax; end - offset >= FRAME_HEADER_BYTES && !this.#stopped; left--) {
@@ -81,8 +78,8 @@ export class FrameParser {
 
   #readPreface(chunk: Buffer): number {
     const seen = this.#prefaceSeen;
-    const count = Math.min(this.#preface.length - seen, chunk.length);
-    if (chunk.compare(this.#preface, seen, seen + count, 0, count) !== 0) {
+    const count = Math.min(PREFACE.length - seen, chunk.length);
+    if (chunk.compare(PREFACE, seen, seen + count, 0, count) !== 0) {
       throw protocolError("no HTTP/2 preface");
     }
     this.#prefaceSeen += count;

@@ -8,7 +8,6 @@ export {
   INITIAL_WINDOW_BYTES,
   Setting,
 } from "./frame.ts";
-export { FrameParser } from "./frame-parser.ts";
 export {
   writeFrameHeader,
   writePing,
