@@ -11,6 +11,7 @@ import { World } from "./cluster/world.ts";
 const { put } = etcdserverpb.KVDefinition.methods;
 const { memberAdd } = etcdserverpb.ClusterDefinition.methods;
 const SIZE = 3;
+const YEAR_MS = 365 * 86_400_000;
 
 /**
  * A cluster is restored from one snapshot, then twice from a snapshot of the restored cluster, and
@@ -49,20 +50,46 @@ test("a restored member admits no joiner before its jump", async () => {
   await untilAllServe(world, cluster);
 });
 
+test("a restored member waits for a credible clock", async () => {
+  const world = new World(1);
+  const source = new SimulatedCluster(world, { size: 1, hasDamage: false });
+  await untilAllServe(world, source);
+  const { snapshot } = await write(world, source);
+  const cluster = new SimulatedCluster(world, { size: 1, hasDamage: false });
+  const machine = cluster.machines[0]!;
+  const { node, url } = machine;
+  await world.finish(node.restore(snapshot, { url, initialCluster: `${url}=${url}`, jumps: true }));
+  let logged = "";
+  cluster.events.on("log", (_, message) => {
+    logged += message;
+  });
+  const rightMs = world.clock.wallMs();
+  world.clock.jumpWall(-rightMs);
+  machine.start();
+  await world.run(20_000);
+  expect(machine.serving).toBeUndefined();
+  expect(logged).toContain("the clock shows 1970-01-01");
+  world.clock.jumpWall(rightMs);
+  await untilAllServe(world, cluster);
+  expect(machine.serving!.store.store.currentRevision).toBeGreaterThan(3e12);
+});
+
 async function runRestores(seed: number, { trace }: { trace?: string[] | undefined }) {
   const world = new World(seed, trace);
-  const isClockRight = seed % 3 !== 0;
-  if (isClockRight) world.clock.jumpWall(Date.UTC(2030, 0) - world.clock.wallMs());
   const source = new SimulatedCluster(world, { size: 1, hasDamage: false });
   await untilAllServe(world, source);
   let last = await write(world, source);
+  if (seed % 3 === 0) {
+    // The clock is a year ahead for one restore, so that all later stores are ahead of it.
+    world.clock.jumpWall(YEAR_MS);
+    last = await runRestored(world, last);
+    world.clock.jumpWall(-YEAR_MS);
+  }
   const snapshots = [last];
   for (const which of [0, 1, 1, 0]) {
     const from = snapshots[which]!;
     const { jump, ...saved } = await runRestored(world, from);
-    if (isClockRight) expect(jump).toBeGreaterThan(last.revision);
-    else expect(jump).toBeGreaterThanOrEqual(from.revision + 1e9);
-    if (from === snapshots[1]) expect(jump).toBeGreaterThan(last.revision);
+    expect(jump).toBeGreaterThan(last.revision);
     last = saved;
     snapshots.push(saved);
   }

@@ -473,9 +473,11 @@ export class Store implements WatchSource {
   stat(): StoreStat {
     const { index, records, currentRevision, compactRevision, counters, pausedWrite } = this.#state;
     const buffered = records.unsettled().find(({ firstMain }) => firstMain !== undefined);
+    // The index also has the record without a key that a jump leaves.
+    const keyless = Number(index.find("", currentRevision, emptyRevision()));
     return {
       ...counters,
-      keys: pausedWrite?.keysBefore ?? index.liveKeys,
+      keys: (pausedWrite?.keysBefore ?? index.liveKeys) - keyless,
       currentRevision,
       committedRevision: (buffered?.firstMain ?? currentRevision + 1) - 1,
       compactRevision,

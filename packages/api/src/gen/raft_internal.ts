@@ -97,6 +97,11 @@ export interface RevisionJump {
    * the entry.
    */
   restoredRevision: number;
+  /**
+   * What the clock alone gives. The store records how far beyond this it lands, and later jumps add
+   * that to their clock. It is 0 in the entries of 0.6.0.
+   */
+  clockRevision: number;
 }
 
 export interface EmptyResponse {
@@ -750,7 +755,7 @@ export const InternalRaftRequest: MessageFns<InternalRaftRequest> = {
 };
 
 function createBaseRevisionJump(): RevisionJump {
-  return { revision: 0, bump: 0, restoredRevision: 0 };
+  return { revision: 0, bump: 0, restoredRevision: 0, clockRevision: 0 };
 }
 
 export const RevisionJump: MessageFns<RevisionJump> = {
@@ -768,6 +773,9 @@ export const RevisionJump: MessageFns<RevisionJump> = {
         );
       }
       writeNumber(writer.uint32(24), "uint64", message.restoredRevision);
+    }
+    if (message.clockRevision !== 0) {
+      writeNumber(writer.uint32(32), "uint64", message.clockRevision);
     }
     return writer;
   },
@@ -809,6 +817,14 @@ export const RevisionJump: MessageFns<RevisionJump> = {
             message.restoredRevision = readNumber(reader, "uint64");
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.clockRevision = readNumber(reader, "uint64");
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -829,6 +845,7 @@ export const RevisionJump: MessageFns<RevisionJump> = {
     message.revision = object.revision ?? 0;
     message.bump = object.bump ?? 0;
     message.restoredRevision = object.restoredRevision ?? 0;
+    message.clockRevision = object.clockRevision ?? 0;
     return message;
   },
 };

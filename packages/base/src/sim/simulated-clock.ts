@@ -23,7 +23,7 @@ export class SimulatedClock implements Clock {
   #wallSkewMs = 0;
 
   /** @param wallStartMs milliseconds since the Unix epoch at the start */
-  constructor(wallStartMs = 1_700_000_000_000) {
+  constructor(wallStartMs = 1_800_000_000_000) {
     this.#wallStartMs = wallStartMs;
   }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { ENGINE_NAMES, loadEngine, lockDirectory, OPTIONAL_ENGINE_NAMES } from "@kvorum/backends";
 import { hexId } from "@kvorum/base";
-import { nodeFileSystem } from "@kvorum/base/node";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import { type RestoreOptions, type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
@@ -106,6 +106,7 @@ export async function restoreOptionsOf(file: string, given: Given): Promise<Rest
     bumpRevision: given["bump-revision"],
     markCompacted: given["mark-compacted"],
     jumps: given.jumps,
+    wallMs: nodeClock.wallMs(),
     lock: lockDirectory,
   };
 }

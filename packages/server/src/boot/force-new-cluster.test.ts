@@ -1,5 +1,5 @@
 import { decodeProposal, raftinternalpb } from "@kvorum/api";
-import type { MemoryFileSystem } from "@kvorum/base";
+import { type MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import {
   ConfChangeType,
   decodeConfChange,
@@ -51,10 +51,12 @@ async function logWith(hardState: HardState, entries: Entry[]): Promise<OpenedRa
   };
 }
 
+const TIMING = { clock: new SimulatedClock(), get: () => undefined };
+
 async function force(log: OpenedRaftLog, consistentIndex: number): Promise<OpenedRaftLog> {
   const forced = await forceNewCluster(log, {
     consistentIndex,
-    wallMs: 0,
+    ...TIMING,
     logger: recordingLogger(),
   });
   await forced.wal.close();
@@ -106,11 +108,29 @@ describe("the log of a cluster of two", () => {
     const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
     const warned: unknown[] = [];
     const logger = recordingLogger((level, _, fields) => level === "warn" && warned.push(fields));
-    await (await forceNewCluster(log, { consistentIndex: 0, wallMs: 0, logger })).wal.close();
+    await (await forceNewCluster(log, { consistentIndex: 0, ...TIMING, logger })).wal.close();
     expect(warned).toMatchObject([
       { "entry-index": 5, "number-of-kept-entries": 1 },
       { "removed-member-ids": ["1"] },
     ]);
+  });
+
+  test("waits for a credible clock, and can be stopped meanwhile", async () => {
+    const [clock, stop] = [new SimulatedClock(0), new AbortController()];
+    const messages: string[] = [];
+    const logger = recordingLogger((_, message) => messages.push(message));
+    const options = { ...TIMING, consistentIndex: 0, clock, logger };
+    const log = await logWith({ term: 3, vote: 1n, commit: 4 }, FOUNDED);
+    const stopped = forceNewCluster(log, { ...options, signal: stop.signal }).catch(String);
+    const forced = forceNewCluster(log, options);
+    await clock.run(60_000);
+    expect(messages.join()).toContain("the clock shows 1970-01-01");
+    stop.abort("stopped");
+    clock.jumpWall(Date.UTC(2030, 0));
+    await clock.run(1_000);
+    expect(await stopped).toBe("stopped");
+    expect(shown((await forced).entries)).toContain("6@4 jump");
+    await log.wal.close();
   });
 
   test("jumps again if a torn write has left a jump, which is outdated by now", async () => {
@@ -138,7 +158,7 @@ test.each([
 ])("a member that %s knows as removed is refused, and its log kept", async (_, last, isRemoved) => {
   const entries = [...FOUNDED.slice(0, 2), ...last];
   const log = await logWith({ term: 2, vote: 0n, commit: 3 }, entries);
-  const options = { consistentIndex: 0, isRemoved, wallMs: 0, logger: recordingLogger() };
+  const options = { consistentIndex: 0, isRemoved, ...TIMING, logger: recordingLogger() };
   await expect(forceNewCluster(log, options)).rejects.toThrow(/member 2, which was removed/);
   await log.wal.close();
   const found = await openWal(fs);

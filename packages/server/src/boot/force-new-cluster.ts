@@ -12,32 +12,36 @@ import {
 import type { DataDirPaths } from "../data-dir/data-dir-paths.ts";
 import { memberPath } from "../data-dir/data-dir-paths.ts";
 import { HistoryBuilder } from "../data-dir/history/history.ts";
-import { jumpAt } from "../data-dir/revision-jump.ts";
+import {
+  CLOCK_POLL_MS,
+  jumpAt,
+  type RevisionJump,
+  wrongClockText,
+} from "../data-dir/revision-jump.ts";
 import { StorageError } from "../data-dir/storage-error.ts";
-import type { Position } from "../data-dir/stores/position.ts";
+import type { Get, Position } from "../data-dir/stores/position.ts";
 import { FOUNDING_TERM } from "../data-dir/wal/records.ts";
 import type { OpenedRaftLog } from "../replication/consensus/log/open-raft-log.ts";
 import { isLastVoterOf } from "../replication/membership/last-voter.ts";
 import { promotionOf } from "../replication/membership/promotion.ts";
 import { memberToJson } from "../shared/cluster/cluster-member.ts";
-import type { Logger } from "../shared/observe/logger.ts";
 import { keepTail } from "./keep-tail.ts";
+import type { MemberOptions } from "./member-options.ts";
 
 const { InternalRaftRequest } = raftinternalpb;
 
 /** Peer URL of a member that adds itself to its own log. Source: etcd CreateConfigChangeEnts. */
 const OWN_PEER_URL = "http://localhost:2380";
 
-interface ForceOptions {
+interface ForceOptions extends Pick<MemberOptions, "clock" | "logger" | "signal"> {
   /** What the engine has is committed, whatever the log says. */
   readonly consistentIndex: LogIndex;
   /** The engine has this member among the removed ones. */
   readonly isRemoved?: boolean;
   /** What `findForceNote` has found. */
   readonly flagNote?: string | undefined;
-  /** The time, which gives the new revision. */
-  readonly wallMs: number;
-  readonly logger: Logger;
+  /** Reads the store. */
+  readonly get: Get;
 }
 
 /**
@@ -83,7 +87,7 @@ export async function forceNewCluster(
     const text = "--force-new-cluster removes all other members, raises the revision and compacts";
     logger.warn(text, { "removed-member-ids": dropped });
     // A torn write may have left a jump in the tail, but the others may have written on since then.
-    const request = InternalRaftRequest.fromPartial({ revisionJump: jumpAt(options.wallMs) });
+    const request = InternalRaftRequest.fromPartial({ revisionJump: await awaitJump(options) });
     const data = InternalRaftRequest.encode(request).finish();
     added.push({ type: EntryType.Normal, term: newTerm, index: commit + tail.length + 1, data });
   }
@@ -104,6 +108,17 @@ export async function forceNewCluster(
   history.cutTo(commit);
   for (const entry of added) history.append(entry);
   return { ...log, hardState, entries: [...committed, ...added], history: history.build() };
+}
+
+/** Waits until the clock is credible, as it may not be just after the machine's start. */
+async function awaitJump({ clock, logger, signal, get }: ForceOptions): Promise<RevisionJump> {
+  for (let isFirst = true; ; isFirst = false) {
+    const jump = jumpAt([clock.wallMs()], get);
+    if (jump !== undefined) return jump;
+    if (isFirst) logger.warn(`waiting to force a new cluster: ${wrongClockText(clock.wallMs())}`);
+    await new Promise<void>((resolve) => clock.after(CLOCK_POLL_MS, resolve));
+    signal?.throwIfAborted();
+  }
 }
 
 /** Whether --force-new-cluster wrote this entry. Only its changes and the founders' have no id. */

@@ -289,15 +289,15 @@ export function openMemberDataDir(
 }
 
 async function forceOn(
-  { fs, clock, logger }: DiskOptions,
+  options: DiskOptions,
   { dataDir, backend, log }: Pick<OpenedDisk, "dataDir" | "backend" | "log">,
 ): Promise<OpenedRaftLog> {
   return forceNewCluster(log, {
-    flagNote: await findForceNote(fs, dataDir),
+    ...options,
+    flagNote: await findForceNote(options.fs, dataDir),
     consistentIndex: positionOf(backend).index,
     isRemoved: backend.get("members_removed", utf8(hexId(log.memberId))) !== undefined,
-    wallMs: clock.wallMs(),
-    logger,
+    get: backend.get.bind(backend),
   });
 }
 

@@ -1,10 +1,10 @@
 // Step 6 of the start (ARCHITECTURE.md): opens the store on the disk that steps 1 to 5 have opened.
 import { HeaderEncoder, type joinpb } from "@kvorum/api";
-import type { LogIndex, MainRevision, MemberId } from "@kvorum/base";
+import type { LogIndex, MemberId } from "@kvorum/base";
 import type { AppliedHistory } from "../data-dir/history/applied-history.ts";
 import { encodeHistory } from "../data-dir/history/history.ts";
 import { readJoinNote } from "../data-dir/join-note.ts";
-import { readJumpMark } from "../data-dir/revision-jump.ts";
+import { type JumpMark, readJumpMark } from "../data-dir/revision-jump.ts";
 import { type Position, writePosition } from "../data-dir/stores/position.ts";
 import { checkBeforeServing } from "../replication/consistency/check-before-serving.ts";
 import { Cluster } from "../shared/cluster/cluster.ts";
@@ -22,7 +22,7 @@ import { beginHistory, historyOf, publishedIn } from "./open-history.ts";
 import { tooManyLearners } from "./too-many-learners.ts";
 
 /** What a member is made of that takes time to open. Its owner closes it with `closeMember`. */
-export interface MemberParts {
+export interface MemberParts extends JumpMark {
   /** Its `onFault` first writes the corruption note, if that is the cause. */
   readonly options: MemberOptions;
   readonly disk: OpenedDisk;
@@ -40,8 +40,6 @@ export interface MemberParts {
   readonly publishedInLog: ReadonlySet<MemberId>;
   /** The last entry that --force-new-cluster has written into the Raft log; 0 if it has none. */
   readonly forcedIndex: LogIndex;
-  /** The snapshot's revision, if the member was restored to jump and has not served; otherwise 0. */
-  readonly restoredRevision: MainRevision;
   /** What was left of a join at the start; undefined if nothing. */
   readonly joinNote: joinpb.JoinNote | undefined;
 }
@@ -100,8 +98,8 @@ export async function openMember(given: MemberOptions): Promise<MemberParts> {
     void opened.store.startCheckEnded().then(() => removeUncheckedMark(options, disk.dataDir));
     const forcedIndex = log.entries.findLast(isForcedChange)?.index ?? 0;
     const joinNote = await readJoinNote({ fs: options.fs, dataDir: disk.dataDir });
-    const restoredRevision = await readJumpMark({ fs: options.fs, dataDir: disk.dataDir });
-    const state = { position, history, publishedInLog, forcedIndex, restoredRevision, joinNote };
+    const jumpMark = await readJumpMark({ fs: options.fs, dataDir: disk.dataDir });
+    const state = { position, history, publishedInLog, forcedIndex, ...jumpMark, joinNote };
     return { options, disk, opened, opening, corruption, cluster, header, ...state };
   } catch (error) {
     await closeMember({ options, disk, opened, corruption });

@@ -1,45 +1,79 @@
+import { MemoryFileSystem, utf8, utf8Text } from "@kvorum/base";
+
 import { expect, test } from "vitest";
-import { jumpAt, targetOf } from "./revision-jump.ts";
+import { dataDirPaths, memberPath } from "./data-dir-paths.ts";
+import { jumpAt, jumpPuts, readJumpMark, targetOf, writeJumpMark } from "./revision-jump.ts";
 
 const NOW_MS = Date.UTC(2030, 0);
 const HOUR_MS = 3_600_000;
-const jumped = (wallMs: number, latest: number) => targetOf(jumpAt(wallMs), latest);
+const YEAR_MS = 365 * 24 * HOUR_MS;
 
-test("a later jump passes what a cluster has written at 99,000 revisions a second", () => {
-  const first = jumped(NOW_MS, 5);
-  for (const seconds of [1, 60, 1e5, 1e8]) {
-    const written = first + 99_000 * seconds;
-    for (const latest of [5, first, written])
-      expect(jumped(NOW_MS + 1_000 * seconds, latest)).toBeGreaterThan(written);
+interface Store {
+  readonly revision: number;
+  readonly meta: Readonly<Record<string, Uint8Array>>;
+}
+
+const storeAt = (revision: number): Store => ({ revision, meta: {} });
+const written = (store: Store, count: number) => ({ ...store, revision: store.revision + count });
+
+function jumped(store: Store, ...timesMs: number[]): Store {
+  const jump = jumpAt(timesMs, (_, key) => store.meta[utf8Text(key)])!;
+  const revision = targetOf(jump, store.revision);
+  const puts = jumpPuts(jump, revision).map(({ key, value }) => [utf8Text(key), value]);
+  return { revision, meta: { ...store.meta, ...Object.fromEntries(puts) } };
+}
+
+test.each([
+  ["behind the clock", storeAt(5)],
+  ["ahead after a wrong clock", jumped(storeAt(5), NOW_MS + 10 * YEAR_MS)],
+  ["ahead after an explicit bump", storeAt(8e15)],
+])("each jump of a store %s passes the earlier ones, from whichever snapshot", (_, first) => {
+  const snapshots = [first, jumped(first, NOW_MS)];
+  let nowMs = NOW_MS;
+  for (const seconds of [1, 60, 5e4, 5e4, 1e5, 1e7]) {
+    nowMs += 1_000 * seconds;
+    const last = written(snapshots.at(-1)!, 99_000 * seconds);
+    const next = [...snapshots, last].map((store) => jumped(store, nowMs));
+    expect(new Set(next.map(({ revision }) => revision)).size).toBe(1);
+    expect(next[0]!.revision).toBeGreaterThan(last.revision);
+    snapshots.push(next.at(-1)!);
   }
 });
 
-test("the jump of a store that has just jumped doesn't pass the next one of an older store", () => {
-  const second = jumped(NOW_MS + 1_000, jumped(NOW_MS, 5));
-  expect(jumped(NOW_MS + 2_000, 5)).toBeGreaterThan(second);
-});
-
 test.each([
-  ["at 1970", 0, 5],
-  ["before 1970", -5_000_000, 5],
-  ["just after its own start", Date.UTC(2026, 0) + 1_000, 5],
-  ["in the next century", Date.UTC(2100, 0), 5],
-  ["behind the store's last jump", NOW_MS - HOUR_MS, jumped(NOW_MS, 5)],
-  ["far behind an explicit bump", NOW_MS, 8e15],
-])("a clock %s gives a billion or more", (_, wallMs, latest) => {
-  expect(jumped(wallMs, latest) - latest).toBeGreaterThanOrEqual(1e9);
-  expect(jumped(wallMs, latest) - latest).toBeLessThan(11e9);
+  ["at 1970", 0],
+  ["before 1970", -5_000_000],
+  ["just after its own start", Date.UTC(2026, 0) + 1_000],
+  ["in the next century", Date.UTC(2100, 0)],
+])("a clock %s gives no jump, and yields to a credible one", (_, wallMs) => {
+  expect(jumpAt([wallMs, 0], () => undefined)).toBeUndefined();
+  expect(jumped(storeAt(5), wallMs, NOW_MS)).toEqual(jumped(storeAt(5), NOW_MS));
 });
 
-test.each([
-  [60_000, 5],
-  [NOW_MS, 8e15],
-])("two jumps by a clock at %i from revision %i differ too", (wallMs, latest) => {
-  expect(jumped(wallMs + 1_000, latest) - jumped(wallMs, latest)).toBe(100_000);
+test("the later of two credible clocks counts", () => {
+  const later = jumped(storeAt(5), NOW_MS);
+  expect(jumped(storeAt(5), NOW_MS - HOUR_MS, NOW_MS)).toEqual(later);
+  expect(jumped(storeAt(5), NOW_MS, NOW_MS - HOUR_MS)).toEqual(later);
 });
 
-test("revisions follow the clock until 2054, and stay below 10^14", () => {
-  expect(jumped(Date.UTC(2054, 0), 5)).toBeGreaterThan(jumped(Date.UTC(2053, 0), 5));
-  for (let year = 2027; year < 2200; year++)
-    expect(jumped(Date.UTC(year, 0), 9e13)).toBeLessThan(1e14);
+test("revisions stay below 10^14, also in many restores after a clock of 2054", () => {
+  let store = jumped(storeAt(5), Date.UTC(2054, 0));
+  for (let hours = 0; hours < 100; hours++) store = jumped(store, NOW_MS + hours * HOUR_MS);
+  expect(store.revision).toBeLessThan(1e14);
+});
+
+test("an entry of 0.6.0 keeps its effect", () => {
+  const jump = { revision: 0, bump: 2e9, restoredRevision: 0, clockRevision: 0 };
+  expect(targetOf(jump, 5)).toBe(2e9 + 5);
+  expect(jumpPuts(jump, 2e9 + 5).map(({ key }) => utf8Text(key))).toEqual(["revisionJump"]);
+});
+
+test("a mark has the time of its restore, unless 0.6.0 wrote it", async () => {
+  const location = { fs: new MemoryFileSystem(), dataDir: dataDirPaths("/data") };
+  await location.fs.makeDirectory(location.dataDir.memberDirectory);
+  const mark = { restoredRevision: 7, restoredAtMs: NOW_MS };
+  await writeJumpMark(location, mark);
+  expect(await readJumpMark(location)).toEqual(mark);
+  await location.fs.writeFile(memberPath(location.dataDir, "jumping"), utf8("7\n"));
+  expect(await readJumpMark(location)).toEqual({ ...mark, restoredAtMs: 0 });
 });

@@ -4,6 +4,9 @@
 // The clock counts revisions faster than a cluster writes them. So a jump lands beyond all earlier
 // histories, even those that the store knows nothing of, such as an earlier restore of its snapshot.
 //
+// A store is ahead of the clock after a wrong clock or an explicit bump. Its next jump records an
+// offset, which all later jumps add to the clock. So they too land in the order of their times.
+//
 //   restore        writes member/jumping; the first leader proposes the entry
 //   forced start   writes the entry into the WAL
 //   salvage        writes the result into the new store
@@ -26,23 +29,39 @@ const REVISIONS_PER_MS = 100;
  */
 const CLOCK_REVISIONS = { min: 3e12, max: 9e13 };
 
-/** The least jump if the clock is wrong. Source: etcd's advice for a restore. */
-export const REVISION_BUMP = 1_000_000_000;
-/** Up to this much is added to that, by the time, so that two such jumps differ too. */
-const BUMP_SPREAD = 10 * REVISION_BUMP;
+/** How often a member that waits for its clock reads it. */
+export const CLOCK_POLL_MS = 1_000;
 
 /** In the bucket "meta": the revision of the store's last jump. */
 const LAST_JUMP_KEY = utf8("revisionJump");
+/** In the bucket "meta": what jumps add to the clock's revision. Most stores have none. */
+const OFFSET_KEY = utf8("revisionOffset");
 
-/** The jump of a history that begins at this time. */
-export function jumpAt(wallMs: number): RevisionJump {
-  const nowMs = Math.max(0, Math.floor(wallMs));
-  const revision = (nowMs - CLOCK_START_MS) * REVISIONS_PER_MS;
+/**
+ * The jump of a store at the latest of these times that is credible.
+ * @returns undefined if none is; `wrongClockText` says what to do then
+ */
+export function jumpAt(wallTimesMs: readonly number[], get: Get): RevisionJump | undefined {
+  const { min, max } = CLOCK_REVISIONS;
+  const credible = wallTimesMs
+    .map((wallMs) => (Math.floor(wallMs) - CLOCK_START_MS) * REVISIONS_PER_MS)
+    .filter((revision) => revision > min && revision <= max);
+  if (credible.length === 0) return undefined;
+  const clockRevision = Math.max(...credible);
   return {
-    revision: revision >= CLOCK_REVISIONS.min && revision <= CLOCK_REVISIONS.max ? revision : 0,
-    bump: REVISION_BUMP + ((nowMs * REVISIONS_PER_MS) % BUMP_SPREAD),
+    revision: clockRevision + storedNumber(get("meta", OFFSET_KEY), "meta/revisionOffset"),
+    // This gives the least offset that lifts every credible clock above the store.
+    bump: clockRevision - min,
     restoredRevision: 0,
+    clockRevision,
   };
+}
+
+export function wrongClockText(wallMs: number): string {
+  return (
+    `the clock shows ${new Date(wallMs).toISOString()}, but a new history takes its revision ` +
+    "from a time between 2026-12-15 and 2054. Set the clock of this machine"
+  );
 }
 
 /** The revision after the jump. @param latest the highest revision that is known to be used */
@@ -55,14 +74,24 @@ export function readLastJump(get: Get): MainRevision {
   return storedNumber(get("meta", LAST_JUMP_KEY), "meta/revisionJump");
 }
 
-/** The record that `readLastJump` reads. */
-export function lastJumpPut(revision: MainRevision) {
-  return { bucket: "meta", key: LAST_JUMP_KEY, value: bigintToBytes(BigInt(revision)) } as const;
+/** The records of a jump that has landed at `revision`. An entry of 0.6.0 records no offset. */
+export function jumpPuts({ clockRevision }: RevisionJump, revision: MainRevision) {
+  const put = (key: Uint8Array, value: number) =>
+    ({ bucket: "meta", key, value: bigintToBytes(BigInt(value)) }) as const;
+  const offset = clockRevision > 0 ? revision - clockRevision : 0;
+  return [put(LAST_JUMP_KEY, revision), ...(offset > 0 ? [put(OFFSET_KEY, offset)] : [])];
 }
 
 /** Whether a store that was restored at this revision has yet to jump; false for 0. */
 export function isJumpPending(get: Get, restoredRevision: MainRevision): boolean {
   return restoredRevision > 0 && readLastJump(get) <= restoredRevision;
+}
+
+export interface JumpMark {
+  /** The revision at which the member was restored; 0 without a mark. */
+  readonly restoredRevision: MainRevision;
+  /** What the restoring tool's clock showed; 0 in a mark of 0.6.0. */
+  readonly restoredAtMs: number;
 }
 
 interface MarkLocation {
@@ -74,20 +103,19 @@ interface MarkLocation {
  * Marks a restored member's directory. The mark is not in the store, so no snapshot carries it into
  * another cluster, and a repair keeps it.
  */
-export async function writeJumpMark({ fs, dataDir }: MarkLocation, restoredRevision: MainRevision) {
-  await fs.writeFile(memberPath(dataDir, "jumping"), utf8(`${restoredRevision}\n`));
+export async function writeJumpMark({ fs, dataDir }: MarkLocation, mark: JumpMark) {
+  const text = `${mark.restoredRevision} ${Math.max(0, Math.floor(mark.restoredAtMs))}\n`;
+  await fs.writeFile(memberPath(dataDir, "jumping"), utf8(text));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 
-/**
- * @returns the revision at which the member was restored; 0 without a mark
- * @throws StorageError "CORRUPT"
- */
-export async function readJumpMark({ fs, dataDir }: MarkLocation): Promise<MainRevision> {
+/** @throws StorageError "CORRUPT" */
+export async function readJumpMark({ fs, dataDir }: MarkLocation): Promise<JumpMark> {
   const path = memberPath(dataDir, "jumping");
-  if ((await fs.stat(path)) === undefined) return 0;
+  if ((await fs.stat(path)) === undefined) return { restoredRevision: 0, restoredAtMs: 0 };
   const text = utf8Text(await fs.readFile(path));
-  if (/^[1-9]\d{0,15}\n$/.test(text)) return Number(text);
+  const [, revision, timeMs = 0] = /^([1-9]\d{0,15})(?: (\d{1,16}))?\n$/.exec(text) ?? [];
+  if (revision) return { restoredRevision: Number(revision), restoredAtMs: Number(timeMs) };
   const message = `${path} holds no revision, but ${JSON.stringify(text)}: restore the member again`;
   throw new StorageError("CORRUPT", message, { path });
 }
@@ -102,7 +130,7 @@ export function removeJumpMark({ fs, dataDir }: MarkLocation): Promise<void> {
  * @throws StorageError "INVALID" if the store still has the revisions of its snapshot
  */
 export async function refusePendingJump(location: MarkLocation, get: Get): Promise<void> {
-  if (!isJumpPending(get, await readJumpMark(location))) return;
+  if (!isJumpPending(get, (await readJumpMark(location)).restoredRevision)) return;
   throw new StorageError(
     "INVALID",
     "this member was restored, and gets its new revision only from its first leader. Start the " +

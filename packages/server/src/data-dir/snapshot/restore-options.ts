@@ -43,6 +43,8 @@ export interface RestoreOptions {
    * cluster gets an id of its own, which keeps out members that etcdutl or Kvorum 0.5.0 restored.
    */
   readonly jumps?: boolean;
+  /** The time of the restore. The jump takes it if the leader's clock is behind it, or wrong. */
+  readonly wallMs?: number;
   readonly onProgress?: SnapshotProgress;
   /** As `openDataDir`'s: a simulated file system needs none. */
   readonly lock?: (directory: string) => Promise<DirectoryLock>;

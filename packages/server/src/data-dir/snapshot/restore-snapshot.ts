@@ -100,7 +100,8 @@ async function restoreVerified(
     try {
       report = await restoreContent(options, { source, cluster, directory: held.engineDirectory });
       const restoredRevision = Math.max(1, report.latestRevision);
-      if (options.jumps) await writeJumpMark({ fs, dataDir: held }, restoredRevision);
+      const mark = { restoredRevision, restoredAtMs: options.wallMs ?? 0 };
+      if (options.jumps) await writeJumpMark({ fs, dataDir: held }, mark);
       made.push(await claimLog(fs, held));
       await writeLog(options, held, cluster);
     } finally {

@@ -331,7 +331,10 @@ describe("the way back", () => {
   });
 
   test.each([
-    ["a revision jump", { revisionJump: { revision: 0, bump: 1_000, restoredRevision: 0 } }],
+    [
+      "a revision jump",
+      { revisionJump: { revision: 0, bump: 1_000, restoredRevision: 0, clockRevision: 0 } },
+    ],
     ["the bump of 0.5.0", { compaction: { revision: -1_000, physical: false } }],
   ])("is refused until the store has %s", async (_, request) => {
     const jump = requestEntry(request);

@@ -11,9 +11,16 @@ import { bigintToBytes, bytesToLatin1, latin1ToBytes } from "@kvorum/base";
 import { encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
 import { removeTemporary } from "../../boot/remove-leftovers.ts";
 import { SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
-import { jumpAt, lastJumpPut, targetOf } from "../../data-dir/revision-jump.ts";
+import {
+  jumpAt,
+  jumpPuts,
+  type RevisionJump,
+  targetOf,
+  wrongClockText,
+} from "../../data-dir/revision-jump.ts";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
 import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.ts";
+import { StorageError } from "../../data-dir/storage-error.ts";
 import { writePosition } from "../../data-dir/stores/position.ts";
 import type { InstallContext } from "../../state-machine/store/install-snapshot.ts";
 import { replayLimits } from "../offline/limits.ts";
@@ -49,6 +56,7 @@ const LEASE_TTL_SECONDS = 3_600;
 /**
  * Builds the new history's content in a temporary store, and passes it to `use`. The temporary
  * store is removed when `use` has settled.
+ * @throws StorageError "INVALID" if the clock is not credible
  */
 export async function withNewHistory<Result>(
   context: InstallContext,
@@ -76,8 +84,14 @@ export async function withNewHistory<Result>(
     for await (const { data, index } of log.entries()) await copy.apply(data, index);
     // Each lost entry may have made a revision.
     const replayed = copy.revision + (log.gap ? log.gap.last - log.gap.first + 1 : 0);
-    const revision = targetOf(jumpAt(clock.wallMs()), Math.max(replayed, evidence.knownRevision));
-    const content = await foundingContent(await copy.committed(), { cluster, revision });
+    const backend = await copy.committed();
+    const jump = jumpAt([clock.wallMs()], backend.get.bind(backend));
+    if (jump === undefined) {
+      const text = `${wrongClockText(clock.wallMs())}, and run the command again`;
+      throw new StorageError("INVALID", `${text}. Nothing was changed`);
+    }
+    const revision = targetOf(jump, Math.max(replayed, evidence.knownRevision));
+    const content = await foundingContent(backend, { cluster, jump, revision });
     const losses: Losses = {
       ...lostRevisions,
       buckets: incomplete.flatMap((bucket) => {
@@ -123,7 +137,7 @@ async function* revisionsUpTo(store: Content, lastMain: number): AsyncIterable<R
 /** The content of the new history's store. */
 async function foundingContent(
   backend: Backend,
-  { cluster, revision }: { readonly cluster: NewCluster; readonly revision: number },
+  { cluster, jump, revision }: { cluster: NewCluster; jump: RevisionJump; revision: number },
 ): Promise<Content> {
   const copy = await surveyStore("the copy", (name) => readAll(backend, name));
   const buckets = new Map([...copy.buckets].map(([name, { records }]) => [name, records]));
@@ -131,7 +145,7 @@ async function foundingContent(
   // is raised again if it still applies.
   for (const name of ["members", "members_removed", "alarm"] as const) buckets.get(name)!.clear();
   buckets.get("meta")!.delete("confState");
-  const puts = [...foundingPuts(cluster, revision), lastJumpPut(revision)];
+  const puts = [...foundingPuts(cluster, revision), ...jumpPuts(jump, revision)];
   for (const { bucket, key, value } of puts) buckets.get(bucket)?.set(bytesToLatin1(key), value);
   async function* revisions(): AsyncIterable<Remnant> {
     yield* readAll(backend, "key");

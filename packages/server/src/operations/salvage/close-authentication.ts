@@ -6,7 +6,6 @@ import { authpb, decodeProposal } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
 import { bigintToBytes, type Clock, utf8 } from "@kvorum/base";
 import { storedNumber } from "@kvorum/mvcc";
-import { REVISION_BUMP } from "../../data-dir/revision-jump.ts";
 import { ROOT } from "../../state-machine/auth/auth-info.ts";
 import { bcrypt } from "../../state-machine/auth/bcrypt.ts";
 import { authLimits } from "../../state-machine/auth/limits.ts";
@@ -43,6 +42,9 @@ export interface Evidence {
 }
 
 type Buckets = Content["buckets"];
+
+/** More changes of users and roles than a salvage can have lost. */
+const AUTH_REVISION_BUMP = 1_000_000_000;
 
 /**
  * Changes the buckets so that the WAL's entries meet the checks that they originally met.
@@ -82,7 +84,7 @@ export async function prepareAuthentication(
     if (isAssumedLate) turnOn(applied);
     // A higher revision invalidates old tokens. The time keeps it rising if the old one is lost.
     const revision = storedNumber(settings.get("authRevision"), "auth/authRevision");
-    const raised = Math.max(revision + REVISION_BUMP, Math.floor(clock.wallMs()));
+    const raised = Math.max(revision + AUTH_REVISION_BUMP, Math.floor(clock.wallMs()));
     settings.set("authRevision", bigintToBytes(BigInt(raised)));
     const isCurrent = areUsersKnown && hasLastEntries;
     const removed = isCurrent || !hadAuthentication ? undefined : removeUsers(applied);

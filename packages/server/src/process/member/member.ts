@@ -320,6 +320,7 @@ export class Member {
     this.#reminder?.clear();
     this.#removalWatch?.stop();
     this.joinAndLeave.stop();
+    this.#jump.stop();
     publisher.stop();
     versions.stop();
     downgrades.stop();

@@ -72,7 +72,7 @@ const putOf = (key: string) => ({ $case: "requestPut" as const, value: put(key).
 
 describe("the revision", () => {
   const jump = (revision: number, restoredRevision: number) =>
-    other({ revisionJump: { revision, bump: 1_000, restoredRevision } });
+    other({ revisionJump: { revision, bump: 1_000, restoredRevision, clockRevision: 0 } });
   const revisions = () => [opened.store.currentRevision, opened.store.compactRevision];
 
   test("jumps once after a restore, whatever was written before, and despite alarms", () => {
@@ -80,6 +80,7 @@ describe("the revision", () => {
     for (const type of [AlarmType.NOSPACE, AlarmType.CORRUPT]) raise(type);
     for (const revision of [4e12, 5e12]) applier.apply(jump(revision, 1));
     expect(revisions()).toEqual([4e12, 4e12]);
+    expect(opened.store.stat().keys).toBe(1);
     applier.apply(jump(4e12, 0));
     expect(revisions(), "a forced start with a clock that is behind").toEqual([
       4e12 + 1e3,

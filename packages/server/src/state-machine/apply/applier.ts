@@ -12,7 +12,7 @@ import type { LeaseId, LogIndex } from "@kvorum/base";
 import type { SlicedWrite } from "@kvorum/mvcc";
 import {
   isJumpPending,
-  lastJumpPut,
+  jumpPuts,
   type RevisionJump,
   targetOf,
 } from "../../data-dir/revision-jump.ts";
@@ -192,8 +192,7 @@ export class Applier {
     const from = store.currentRevision;
     const revision = targetOf(jump, from);
     const { done } = store.jumpTo(revision);
-    const { bucket, key, value } = lastJumpPut(revision);
-    buffered.put(bucket, key, value);
+    for (const { bucket, key, value } of jumpPuts(jump, revision)) buffered.put(bucket, key, value);
     logger.info("a new history begins, and earlier revisions are compacted", { from, revision });
     return { kind: "compaction", revision, done };
   }
