@@ -1,8 +1,9 @@
+import dns from "node:dns";
 import { cpSync } from "node:fs";
 import { etcdserverpb } from "@kvorum/api";
 import { scratchDirectory } from "@kvorum/base/testing";
 import type { EmbeddedServer } from "@kvorum/server";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { makeCertificates, whyNoCertificates } from "../support/cluster-certificates.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
@@ -143,6 +144,29 @@ test("with authentication, only a known URL joins without a certificate", async 
   await expect(cluster.start(2, { ...options, flags })).rejects.toThrow("its peer URL belongs to");
   const ask = (headers = {}) => fetch(`${own}/members/join`, { headers }).then(({ ok }) => ok);
   expect([await ask(), await ask({ origin: "http://example.com" })]).toEqual([true, false]);
+});
+
+test("members that are listed by name found a cluster, and join it under authentication", async () => {
+  const { lookup } = dns;
+  const loopback = (host: string, ...rest: [dns.LookupOptions, () => void]) =>
+    lookup(host.endsWith(".test") ? "127.0.0.1" : host, ...rest);
+  const spy = vi.spyOn(dns, "lookup").mockImplementation(loopback as typeof lookup);
+  onTestFinished(() => spy.mockRestore());
+  const cluster = await EmbeddedCluster.reserve(3);
+  const join = cluster.urls.map((url, i) => url.replace("127.0.0.1", `m${i}.test`));
+  const flags = { ...QUICK, "election-timeout": 500, "initial-cluster-token": "ours" };
+  const members = await Promise.all([0, 1, 2].map((i) => cluster.start(i, { join, flags })));
+  await members[2]!.leave();
+  await enableAuthentication(members[0]!);
+  cluster.wipe(2);
+
+  const givingUp = new AbortController();
+  const other = { ...flags, "initial-cluster-token": "theirs" };
+  const stranger = cluster.start(2, { join, flags: other, signal: givingUp.signal });
+  await expect.poll(() => cluster.logs[2]).toMatch(/m0 has --initial-cluster-token .*ours.*theirs/);
+  givingUp.abort();
+  await expect(stranger).rejects.toThrow("given up");
+  await cluster.start(2, { join, flags });
 });
 
 testUnless(whyNoCertificates())("with authentication, a peer certificate admits", async () => {

@@ -1,6 +1,9 @@
 import type { IncomingMessage } from "node:http";
 import { type Clock, pause } from "@kvorum/base";
-import type { EmptyMember } from "../../../packages/server/src/replication/peer/http/handlers/join-handlers.ts";
+import type {
+  Caller,
+  EmptyMember,
+} from "../../../packages/server/src/replication/peer/http/handlers/join-handlers.ts";
 import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/handlers/repair-handlers.ts";
 import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/handlers/snapshot-body.ts";
 import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.ts";
@@ -19,8 +22,8 @@ const RESET = new PeerError("UNREACHABLE", "connection reset");
 export interface Dialing {
   readonly url: string;
   readonly clock: Clock;
-  /** Its requests name its cluster. */
-  readonly isMember?: boolean;
+  /** What its requests say of it, if it is a member. */
+  readonly caller?: Caller | undefined;
 }
 
 /** Peer URLs. */
@@ -105,7 +108,7 @@ export class Network<Listener> {
     url: string,
     serve: (listener: Listener) => Result | Promise<Result>,
     timeoutMs = 2 * RETRANSMIT_MS,
-    serveEmpty?: (member: EmptyMember) => Result,
+    serveEmpty?: (member: EmptyMember) => Promise<Result>,
   ): Promise<Result> {
     const { clock } = this.#world;
     return new Promise<Result>((resolve, reject) => {
@@ -124,10 +127,9 @@ export class Network<Listener> {
         await pause(clock, waitMs + this.delayMs());
         if (this.isCut(from.url, url)) return;
         const empty = this.empties.get(url);
-        if (from.isMember) empty?.called([from.url]);
+        if (from.caller) empty?.called(from.caller);
         if (empty && serveEmpty && !this.#world.chance(this.lossRate)) {
-          const value = serveEmpty(empty);
-          return respond(() => resolve(value));
+          return serveEmpty(empty).then((value) => respond(() => resolve(value)), reset);
         }
         const listener = this.listeners.get(url);
         if (listener === undefined || this.#world.chance(this.lossRate)) return reset();

@@ -76,14 +76,18 @@ export class SimulatedPeerClient extends PeerClient {
     return this.#ask(target, ({ host }) => host.promote(id, token));
   }
 
+  override async addressesOf({ url }: Target) {
+    return [new URL(url).hostname];
+  }
+
   override async getPresence({ url, timeoutMs, signal }: Target, clusterId?: ClusterId) {
     const { encode, decode } = joinpb.Presence;
     const response = this.#network.call(
-      { ...this.#from, isMember: clusterId !== undefined },
+      { ...this.#from, caller: clusterId === undefined ? undefined : { clusterId, peerUrls: [] } },
       url,
       ({ host }) => encode(host.sponsor()!.presence()).finish(),
       timeoutMs,
-      (empty) => encode(empty.presence()).finish(),
+      async (empty) => encode(await empty.presence(new URL(url).host)).finish(),
     );
     return decode(await unlessAborted(response, signal)).state!;
   }

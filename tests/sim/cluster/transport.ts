@@ -14,7 +14,7 @@ import {
   ProposalReceipts,
 } from "../../../packages/server/src/replication/peer/stream/numbered-proposals.ts";
 import type { MemberTransport } from "../../../packages/server/src/replication/replication-options.ts";
-import type { Network } from "./network.ts";
+import type { Dialing, Network } from "./network.ts";
 import { Stream } from "./stream.ts";
 import type { World } from "./world.ts";
 
@@ -51,7 +51,7 @@ interface Remote {
 export class SimulatedTransport implements MemberTransport {
   readonly url: string;
   readonly clock: Clock;
-  readonly isMember = true;
+  readonly caller: Dialing["caller"];
   readonly host: PeerHost;
   readonly options: Options;
   readonly #world: World;
@@ -70,6 +70,7 @@ export class SimulatedTransport implements MemberTransport {
     this.#network = network;
     this.options = options;
     this.url = options.ownPeerUrls[0]!;
+    this.caller = { clusterId: options.clusterId, peerUrls: options.ownPeerUrls };
     this.clock = options.clock;
     this.host = options.host;
     this.#form = world.chance(0.3) ? "database" : "records";

@@ -27,6 +27,10 @@ export interface Empty {
   listedUrls: string[];
   /** The time since a member of a cluster last called it, or since it began to listen. */
   quietMs: number;
+  /** "address:port" of its end of this connection; empty on a Unix socket, and in 0.6.0. */
+  localAddress: string;
+  /** Why it takes no part in founding an empty cluster; empty if it would. */
+  objection: string;
 }
 
 export interface Running {
@@ -45,6 +49,10 @@ export interface JoinRequest {
   staysLearner: boolean;
   /** Its --max-learners. */
   learnersMax: number;
+  /** Its --initial-cluster-token; empty if it was given none. */
+  clusterToken: string;
+  /** The cluster that it means to join; 0 from 0.6.0. */
+  clusterId: bigint;
 }
 
 export interface JoinResponse {
@@ -164,7 +172,7 @@ export const Presence: MessageFns<Presence> = {
 };
 
 function createBaseEmpty(): Empty {
-  return { request: undefined, listedUrls: [], quietMs: 0 };
+  return { request: undefined, listedUrls: [], quietMs: 0, localAddress: "", objection: "" };
 }
 
 export const Empty: MessageFns<Empty> = {
@@ -177,6 +185,12 @@ export const Empty: MessageFns<Empty> = {
     }
     if (message.quietMs !== 0) {
       writeNumber(writer.uint32(24), "uint64", message.quietMs);
+    }
+    if (message.localAddress !== "") {
+      writer.uint32(34).string(message.localAddress);
+    }
+    if (message.objection !== "") {
+      writer.uint32(42).string(message.objection);
     }
     return writer;
   },
@@ -218,6 +232,22 @@ export const Empty: MessageFns<Empty> = {
             message.quietMs = readNumber(reader, "uint64");
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.localAddress = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.objection = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -240,6 +270,8 @@ export const Empty: MessageFns<Empty> = {
       : undefined;
     message.listedUrls = object.listedUrls?.map((e) => e) || [];
     message.quietMs = object.quietMs ?? 0;
+    message.localAddress = object.localAddress ?? "";
+    message.objection = object.objection ?? "";
     return message;
   },
 };
@@ -315,7 +347,16 @@ export const Running: MessageFns<Running> = {
 };
 
 function createBaseJoinRequest(): JoinRequest {
-  return { id: 0n, attempt: 0, name: "", peerUrls: [], staysLearner: false, learnersMax: 0 };
+  return {
+    id: 0n,
+    attempt: 0,
+    name: "",
+    peerUrls: [],
+    staysLearner: false,
+    learnersMax: 0,
+    clusterToken: "",
+    clusterId: 0n,
+  };
 }
 
 export const JoinRequest: MessageFns<JoinRequest> = {
@@ -340,6 +381,15 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     }
     if (message.learnersMax !== 0) {
       writeNumber(writer.uint32(48), "int64", message.learnersMax);
+    }
+    if (message.clusterToken !== "") {
+      writer.uint32(58).string(message.clusterToken);
+    }
+    if (message.clusterId !== 0n) {
+      if (BigInt.asUintN(64, message.clusterId) !== message.clusterId) {
+        throw new globalThis.Error("value provided for field message.clusterId of type fixed64 too large");
+      }
+      writer.uint32(65).fixed64(message.clusterId);
     }
     return writer;
   },
@@ -405,6 +455,22 @@ export const JoinRequest: MessageFns<JoinRequest> = {
             message.learnersMax = readNumber(reader, "int64");
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.clusterToken = reader.string();
+            continue;
+          }
+          case 8: {
+            if (tag !== 65) {
+              break;
+            }
+
+            message.clusterId = reader.fixed64() as bigint;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -428,6 +494,8 @@ export const JoinRequest: MessageFns<JoinRequest> = {
     message.peerUrls = object.peerUrls?.map((e) => e) || [];
     message.staysLearner = object.staysLearner ?? false;
     message.learnersMax = object.learnersMax ?? 0;
+    message.clusterToken = object.clusterToken ?? "";
+    message.clusterId = (object.clusterId !== undefined && object.clusterId !== null) ? BigInt(object.clusterId) : 0n;
     return message;
   },
 };

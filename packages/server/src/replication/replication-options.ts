@@ -20,6 +20,8 @@ export interface ReplicationOptions extends StoreSettings {
   readonly arePeerUrlsGiven?: boolean;
   /** --join, sorted; absent: the member neither joins by itself nor admits others. */
   readonly joinUrls?: readonly string[] | undefined;
+  /** --initial-cluster-token, if it was given. Members with different ones don't admit each other. */
+  readonly joinToken?: string | undefined;
   /** For other members with https URLs. */
   readonly dialTls: DialTls | undefined;
   /** Time-outs of the streams to and from other members; undefined: etcd's defaults. */

@@ -1,12 +1,24 @@
 import type { joinpb } from "@kvorum/api";
-import type { MemberId } from "@kvorum/base";
-import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
+import type { ClusterId, MemberId } from "@kvorum/base";
+import { joinTiming } from "../../replication/membership/join/waiting.ts";
+import type { Caller, EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
 import { peerLimits } from "../../replication/peer/limits.ts";
 import type { MemberOptions } from "../member-options.ts";
 
-type Options = Pick<MemberOptions, "clock" | "name" | "advertisePeerUrls" | "learnersMax"> & {
-  readonly joinUrls: readonly string[];
+type Options = Pick<
+  MemberOptions,
+  | "clock"
+  | "name"
+  | "advertisePeerUrls"
+  | "learnersMax"
+  | "electionTimeoutMs"
+  | "heartbeatIntervalMs"
+  | "joinUrls"
+  | "joinToken"
+> & {
   readonly id: MemberId;
+  /** Why the member takes no part in an empty cluster; undefined if it would. */
+  readonly objection: () => string | undefined;
 };
 
 /** A member that has neither a WAL nor a store, as the other members see it. */
@@ -14,43 +26,58 @@ export class Joiner implements EmptyMember {
   /** Why the member does not start yet. */
   reason = "it is asking the members of --join";
   readonly #options: Options;
-  readonly #callerUrls = new Set<string>();
+  readonly #startedMs: number;
+  /** By their peer URLs. */
+  readonly #callers = new Map<string, Caller & { readonly calledMs: number }>();
   #request: joinpb.JoinRequest;
   #calledMs: number;
 
   constructor(options: Options) {
-    const { id, name, advertisePeerUrls, learnersMax, clock } = options;
-    const peerUrls = [...advertisePeerUrls];
+    const { id, name, advertisePeerUrls, learnersMax, joinToken = "", clock } = options;
+    const own = { id, name, peerUrls: [...advertisePeerUrls], clusterToken: joinToken };
     this.#options = options;
-    this.#request = { id, attempt: 0, name, peerUrls, learnersMax, staysLearner: false };
-    this.#calledMs = clock.nowMs();
+    this.#request = { ...own, attempt: 0, clusterId: 0n, learnersMax, staysLearner: false };
+    this.#startedMs = clock.nowMs();
+    this.#calledMs = this.#startedMs;
   }
 
-  presence(): joinpb.Presence {
-    const { clock, joinUrls } = this.#options;
+  /** Whether any cluster that has this member has had the time to call it. */
+  get hasListened(): boolean {
+    return !this.#isRecent(this.#startedMs);
+  }
+
+  /** The members that have called within the quiet time, and have named their peer URLs. */
+  get callers(): Caller[] {
+    for (const [key, { calledMs }] of this.#callers)
+      if (!this.#isRecent(calledMs)) this.#callers.delete(key);
+    return [...this.#callers.values()];
+  }
+
+  async presence(localAddress: string): Promise<joinpb.Presence> {
+    const { clock, joinUrls = [], objection } = this.#options;
     const quietMs = Math.floor(clock.nowMs() - this.#calledMs);
-    const value = { request: this.#request, listedUrls: [...joinUrls], quietMs };
-    return { state: { $case: "empty", value } };
+    const own = { request: this.#request, listedUrls: [...joinUrls], objection: objection() ?? "" };
+    return { state: { $case: "empty", value: { ...own, quietMs, localAddress } } };
   }
 
-  called(peerUrls: readonly string[]): void {
+  called(caller: Caller): void {
     this.#calledMs = this.#options.clock.nowMs();
-    for (const url of peerUrls) {
-      if (this.#callerUrls.size < peerLimits.remotesMax) this.#callerUrls.add(url);
-    }
-  }
-
-  /** The peer URLs of the members that have called since the last time. */
-  takeCallerUrls(): string[] {
-    const urls = [...this.#callerUrls];
-    this.#callerUrls.clear();
-    return urls;
+    const key = caller.peerUrls.join();
+    const fits = this.#callers.has(key) || this.#callers.size < peerLimits.remotesMax;
+    if (key !== "" && fits) this.#callers.set(key, { ...caller, calledMs: this.#calledMs });
   }
 
   /** Makes all earlier requests invalid. */
-  nextRequest(note: Pick<joinpb.JoinNote, "staysLearner">): joinpb.JoinRequest {
+  nextRequest(
+    note: Pick<joinpb.JoinNote, "staysLearner">,
+    clusterId: ClusterId,
+  ): joinpb.JoinRequest {
     const attempt = this.#request.attempt + 1;
-    this.#request = { ...this.#request, attempt, staysLearner: note.staysLearner };
+    this.#request = { ...this.#request, attempt, clusterId, staysLearner: note.staysLearner };
     return this.#request;
+  }
+
+  #isRecent(timeMs: number): boolean {
+    return this.#options.clock.nowMs() - timeMs < joinTiming.quietMs(this.#options);
   }
 }

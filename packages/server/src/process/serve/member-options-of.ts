@@ -67,6 +67,7 @@ function clusterOptions(config: Config, { logger, signal }: HostParts) {
     initialClusterToken: clusterTokenOf(config),
     initialClusterState: clustering.initialClusterState,
     joinUrls: clustering.joinUrls.length > 0 ? hrefsOf(clustering.joinUrls) : undefined,
+    joinToken: clustering.isTokenGiven ? clustering.initialClusterToken : undefined,
     forceNewCluster: member.forceNewCluster,
     advertisePeerUrls: hrefsOf(clustering.advertisePeerUrls),
     arePeerUrlsGiven: clustering.arePeerUrlsGiven,

@@ -72,6 +72,8 @@ export interface RemoteVersions {
 export interface Target {
   /** Peer URL, without a path. */
   readonly url: string;
+  /** One of `addressesOf`, to call no other. */
+  readonly address?: string | undefined;
   /** For the whole call. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -210,6 +212,11 @@ export class PeerClient {
       return { kind: "not-a-learner" };
     }
     return { kind: "failed", reason: `member promote: unknown error(${text})` };
+  }
+
+  /** The IP addresses of the URL's host; none for a Unix socket. */
+  addressesOf(target: Target): Promise<string[]> {
+    return this.#dialer.addressesOf({ url: target.url, signal: target.signal });
   }
 
   /**
@@ -354,7 +361,7 @@ export class PeerClient {
   }
 
   #call(
-    { url, timeoutMs, signal, kept }: Target,
+    { url, address, timeoutMs, signal, kept }: Target,
     request: {
       readonly path: string;
       readonly method: "GET" | "POST";
@@ -366,7 +373,7 @@ export class PeerClient {
     const { body, responseBytesMax = peerLimits.membersBytesMax, ...rest } = request;
     return callPeer(
       { dialer: this.#dialer, clock: this.#clock },
-      { ...rest, url, timeoutMs, body, responseBytesMax, signal, kept },
+      { ...rest, url, address, timeoutMs, body, responseBytesMax, signal, kept },
     );
   }
 }

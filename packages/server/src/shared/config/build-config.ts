@@ -96,6 +96,7 @@ function clusterParts(values: FlagValues, settled: Settled) {
       joinUrls: values.urls("join"),
       initialClusterState: values.text("initial-cluster-state") as "new" | "existing",
       initialClusterToken: values.text("initial-cluster-token"),
+      isTokenGiven: values.isGiven("initial-cluster-token"),
       discovery: discoveryPart(values),
       strictReconfigCheck: values.bool("strict-reconfig-check"),
       learnersMax: values.number("max-learners"),

@@ -91,6 +91,8 @@ export interface ClusteringConfig {
   readonly joinUrls: readonly ListenUrl[];
   readonly initialClusterState: "new" | "existing";
   readonly initialClusterToken: string;
+  /** False if `initialClusterToken` is the default because none was given. */
+  readonly isTokenGiven: boolean;
   readonly discovery: DiscoveryConfig;
   readonly strictReconfigCheck: boolean;
   readonly learnersMax: number;

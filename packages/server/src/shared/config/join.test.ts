@@ -39,7 +39,7 @@ describe("--join", () => {
     const old = ["--initial-cluster", `default=${A}`, "--initial-cluster-state", "existing"];
     expect(clusteringOf(["--join", A, ...old])).toMatchObject({
       initialCluster: "",
-      ignored: ["initial-cluster", "initial-cluster-state"],
+      ignored: ["initial-cluster"],
     });
   });
 

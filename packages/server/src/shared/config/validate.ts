@@ -116,13 +116,7 @@ function checkBootstrap({ values, initialCluster }: Draft): string | undefined {
   return undefined;
 }
 
-const REPLACED_BY_JOIN = [
-  "initial-cluster",
-  "initial-cluster-state",
-  "initial-cluster-token",
-  "discovery-endpoints",
-  "discovery-srv",
-] as const;
+const REPLACED_BY_JOIN = ["initial-cluster", "discovery-endpoints", "discovery-srv"] as const;
 
 function checkJoin({ values, advertisePeerUrls }: Draft, notices: Notice[]): string | undefined {
   if (!values.differs("join")) return undefined;

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { ApiError, etcdserverpb, type joinpb, type raftinternalpb } from "@kvorum/api";
-import { hexId, type MemberId, rethrowInvariant } from "@kvorum/base";
+import { goQuote, hexId, type MemberId, rethrowInvariant } from "@kvorum/base";
 import type { Cluster } from "../../../shared/cluster/cluster.ts";
 import type { ClusterMember } from "../../../shared/cluster/cluster-member.ts";
 import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
@@ -10,6 +10,7 @@ import type { ReplicationOptions } from "../../replication-options.ts";
 import { callerFor } from "../conf-changes.ts";
 import type { Membership } from "../membership.ts";
 import { type ClusterHealth, checkAdd, checkRemove } from "../reconfiguration.ts";
+import { lookAt, type Sighting } from "./look-at.ts";
 import {
   admittedName,
   describe,
@@ -93,6 +94,8 @@ export class Sponsor implements PeerSponsor {
 
   async #admit(joiner: joinpb.JoinRequest, { hasCertificate }: JoinCaller): Promise<Outcome> {
     const { member, cluster, opened, jump } = this.#options;
+    const mismatch = this.#findMismatch(joiner);
+    if (mismatch !== undefined) return unavailable(mismatch);
     if (jump.isPending) return unavailable(JUMP_PENDING);
     const secondVoter = this.#awaitedSecondVoter();
     if (secondVoter === undefined && !(await this.#reachesQuorum())) return unavailable(NO_QUORUM);
@@ -107,19 +110,42 @@ export class Sponsor implements PeerSponsor {
     const members = cluster.members();
     const reachedUrls = await this.#callBack(joiner, suspectUrls(members, joiner));
     if (!Array.isArray(reachedUrls)) return reachedUrls;
+    const needsListing = opened.auth.isEnabled && !hasCertificate;
+    const { predecessor, refusal } = findPredecessor(members, joiner, reachedUrls);
+    const isAllowed = !needsListing || predecessor || (await this.#isListed(joiner, reachedUrls));
     const isSame = members.every((each) => each === cluster.member(each.id));
     if (this.#isChanging || !isSame || members.length !== cluster.members().length)
       return queued("another change of the members is in progress");
 
-    const { predecessor, refusal } = findPredecessor(members, joiner, reachedUrls);
     if (refusal !== undefined) return refused(refusal);
-    const isKnown = predecessor || reachedUrls.some((url) => member.joinUrls?.includes(url));
-    if (opened.auth.isEnabled && !hasCertificate && !isKnown) return refused(NEEDS_CERTIFICATE);
+    if (!isAllowed) return refused(NEEDS_CERTIFICATE);
     if (predecessor !== undefined && staysLearner(predecessor) !== joiner.staysLearner)
       return { $case: "staysLearner", value: !joiner.staysLearner };
     if (secondVoter === undefined) return this.#change(joiner, predecessor);
     if (predecessor === secondVoter) return this.#admitted(secondVoter.id);
     return queued(`the cluster has no quorum until member ${describe(secondVoter)} starts`);
+  }
+
+  /** Says why the joiner was not meant for this cluster. */
+  #findMismatch({ clusterId, clusterToken }: joinpb.JoinRequest): string | undefined {
+    const { member, cluster } = this.#options;
+    const { name, joinToken } = member;
+    // A load balancer may pass the request to another member than the one that the joiner has seen.
+    if (clusterId !== 0n && clusterId !== cluster.id)
+      return `${name} is of cluster ${hexId(cluster.id)}, not ${hexId(clusterId)}: correct --join`;
+    if (!joinToken || !clusterToken || joinToken === clusterToken) return undefined;
+    const tokens = `${goQuote(joinToken)}, and this member ${goQuote(clusterToken)}`;
+    return `${name} has --initial-cluster-token ${tokens}: correct that flag or --join`;
+  }
+
+  /** Whether the joiner responds at a URL of this member's --join, however that is spelt. */
+  async #isListed(joiner: joinpb.JoinRequest, reachedUrls: readonly string[]): Promise<boolean> {
+    const { member, signal } = this.#options;
+    const { joinUrls = [] } = member;
+    if (reachedUrls.some((url) => joinUrls.includes(url))) return true;
+    const sightings = await Promise.all(joinUrls.map((url) => lookAt({ ...member, signal }, url)));
+    signal.throwIfAborted();
+    return sightings.flat().some(({ state }) => confirms(state, joiner));
   }
 
   /** If so, this member's list of members and its users are up to date. */
@@ -159,11 +185,7 @@ export class Sponsor implements PeerSponsor {
       ),
     );
     signal.throwIfAborted();
-    const reachedUrls = urls.filter((_, i) => {
-      const state = states[i]!;
-      // Anybody can read a joiner's request, so its id alone would prove nothing.
-      return state.$case === "empty" && isDeepStrictEqual(state.value.request, joiner);
-    });
+    const reachedUrls = urls.filter((_, i) => confirms(states[i]!, joiner));
     if (joiner.peerUrls.some((url) => reachedUrls.includes(url))) return reachedUrls;
     const [url, state] = [urls[0], states[0]];
     const remedy = "correct --initial-advertise-peer-urls or --listen-peer-urls";
@@ -242,6 +264,11 @@ export class Sponsor implements PeerSponsor {
     const value = { clusterId: cluster.id, memberId, others, founderUrls: [...founderUrls()] };
     return { $case: "admitted", value };
   }
+}
+
+/** Anybody can read a joiner's request, so its id alone would prove nothing. */
+function confirms(state: Sighting["state"], joiner: joinpb.JoinRequest): boolean {
+  return state.$case === "empty" && isDeepStrictEqual(state.value.request, joiner);
 }
 
 const queued = (value: string): Outcome => ({ $case: "queued", value });

@@ -1,3 +1,4 @@
+import type { LookupAddress } from "node:dns";
 import {
   type ClientRequest,
   Agent as HttpAgent,
@@ -5,7 +6,7 @@ import {
   request as requestHttp,
 } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
-import type { Socket, TcpSocketConnectOpts } from "node:net";
+import type { LookupFunction, Socket, TcpSocketConnectOpts } from "node:net";
 import type { ConnectionOptions, SecureContext, TLSSocket } from "node:tls";
 import { type Clock, systemCode } from "@kvorum/base";
 import { explainUntrusted, limitDial, sharedLookup, systemTrustContext } from "@kvorum/base/node";
@@ -31,6 +32,8 @@ export interface DialerOptions {
 export interface DialRequest {
   /** "http://host:port", "https://…", "unix://path" or "unixs://path". */
   readonly url: string;
+  /** Is dialed in place of the host's addresses. TLS still verifies the host's name. */
+  readonly address?: string | undefined;
   /** Begins with "/". */
   readonly path: string;
   readonly method: "GET" | "POST";
@@ -84,7 +87,8 @@ export class Dialer {
   }
 
   /** The caller listens for "response" and "error". @throws Error for a URL that is none */
-  open({ url, path, method, headers, signal, kept, timeoutMs }: DialRequest): ClientRequest {
+  open(dial: DialRequest): ClientRequest {
+    const { url, address, path, method, headers, signal, kept, timeoutMs } = dial;
     const target = targetOf(url);
     const tls = target.isSecure ? (this.#options.tls?.options() ?? this.#systemTrust()) : undefined;
     const options: RequestOptions & Pick<TcpSocketConnectOpts, "autoSelectFamilyAttemptTimeout"> = {
@@ -92,7 +96,7 @@ export class Dialer {
       path,
       method,
       headers,
-      lookup: sharedLookup,
+      lookup: address === undefined ? sharedLookup : lookupOf(address),
       autoSelectFamilyAttemptTimeout: this.#addressTimeoutMs(timeoutMs),
       agent: kept?.agentFor(tls) ?? false,
       ...(signal === undefined ? {} : { signal }),
@@ -116,6 +120,29 @@ export class Dialer {
     return request;
   }
 
+  /**
+   * The IP addresses of a URL's host; none for a Unix socket.
+   * @throws PeerError
+   */
+  addressesOf({ url, signal }: Pick<DialRequest, "url" | "signal">): Promise<string[]> {
+    const { host } = targetOf(url).address;
+    if (!host) return Promise.resolve([]);
+    const { clock, dialTimeoutMs } = this.#options;
+    const { promise, resolve, reject } = Promise.withResolvers<string[]>();
+    const fail = (why: string) => reject(new PeerError("UNREACHABLE", `lookup ${url}: ${why}`));
+    const stop = () => fail("given up");
+    const timer = clock.after(dialTimeoutMs, () => fail("i/o timeout"));
+    signal?.addEventListener("abort", stop);
+    sharedLookup(host, { all: true }, (error, found) => {
+      if (error) fail(error.message);
+      else resolve([...new Set((found as LookupAddress[]).map(({ address }) => address))]);
+    });
+    return promise.finally(() => {
+      timer.clear();
+      signal?.removeEventListener("abort", stop);
+    });
+  }
+
   #systemTrust() {
     this.#systemContext ??= systemTrustContext();
     return { secureContext: this.#systemContext };
@@ -127,6 +154,11 @@ export class Dialer {
     const shareMs = Math.min(shareOfDial * this.#options.dialTimeoutMs, shareOfCall * timeoutMs);
     return Math.round(Math.max(msMin, shareMs));
   }
+}
+
+/** Gives this address for any host. Node resolves an address to itself, without asking DNS. */
+function lookupOf(address: string): LookupFunction {
+  return (_, options, callback) => sharedLookup(address, options, callback);
 }
 
 interface Target {

@@ -1,0 +1,154 @@
+import type { joinpb } from "@kvorum/api";
+import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
+import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.ts";
+import { lookAt, type Sighting } from "../../replication/membership/join/look-at.ts";
+import { joinTiming, WaitLog } from "../../replication/membership/join/waiting.ts";
+import type { MemberOptions } from "../member-options.ts";
+import { Joiner } from "./joiner.ts";
+import { type Founding, mayFound, type Wait, wait } from "./may-found.ts";
+
+type Options = MemberOptions & { readonly joinUrls: readonly string[] };
+type Step = Founding | { readonly kind: "join"; readonly admission: joinpb.Admission };
+type Running = joinpb.Running & Pick<Sighting, "url" | "address">;
+
+const STATE_EXISTING =
+  '--initial-cluster-state is "existing". Start a member that has data, or mount its volume; or, ' +
+  "to found an empty cluster, remove that flag";
+
+/** Asks the listed members, again and again, until this empty one can join or found a cluster. */
+export class ClusterSearch {
+  /** As in the note. */
+  staysLearner = false;
+  readonly #options: Options;
+  readonly #id: MemberId;
+  readonly #dataDir: DataDirPaths;
+  readonly #joiner: Joiner;
+
+  constructor(options: Options, { id, dataDir }: { id: MemberId; dataDir: DataDirPaths }) {
+    this.#options = options;
+    this.#id = id;
+    this.#dataDir = dataDir;
+    this.#joiner = new Joiner({ ...options, id, objection: () => this.#objection() });
+  }
+
+  async run(): Promise<Exclude<Step, Wait>> {
+    const { fs, clock, signal, onEmpty } = this.#options;
+    const note = await readJoinNote({ fs, dataDir: this.#dataDir });
+    this.staysLearner = note?.staysLearner ?? false;
+    const log = new WaitLog(this.#options, "waiting to join or found a cluster");
+    onEmpty?.(this.#joiner);
+    for (;;) {
+      const step = await this.#tryOnce();
+      signal?.throwIfAborted();
+      if (step.kind !== "wait") {
+        onEmpty?.(undefined);
+        return step;
+      }
+      this.#joiner.reason = step.reason;
+      log.waits(step.reason);
+      await pause(clock, joinTiming.retryMs, signal);
+    }
+  }
+
+  #objection(): string | undefined {
+    return this.#options.initialClusterState === "existing" ? STATE_EXISTING : undefined;
+  }
+
+  async #tryOnce(): Promise<Step> {
+    const { joinUrls, advertisePeerUrls } = this.#options;
+    const listed = await Promise.all(joinUrls.map((url) => this.#lookAtListed(url)));
+    let running = runningOf(listed);
+    // The cluster may have gone on in members that are not listed.
+    if (running.length === 0) {
+      const callerUrls = this.#joiner.callers.flatMap(({ peerUrls }) => peerUrls);
+      const unlisted = callerUrls.filter((url) => !joinUrls.includes(url));
+      running = runningOf(await Promise.all(unlisted.map((url) => lookAt(this.#options, url))));
+    }
+    if (running.length > 0) return this.#askToJoin(running);
+    const quietMs = joinTiming.quietMs(this.#options);
+    const founding = mayFound(listed, { id: this.#id, quietMs });
+    if (founding.kind !== "found") return founding;
+    if (founding.objection !== undefined) return wait(founding.objection);
+    if (advertisePeerUrls.includes(joinUrls[0]!)) return founding;
+    // The list spells this member's URL differently, and the others will call the advertised one.
+    const url = advertisePeerUrls[0]!;
+    const isThis = ({ state }: Sighting) =>
+      state.$case === "empty" && state.value.request?.id === this.#id;
+    if ((await lookAt(this.#options, url)).some(isThis)) return founding;
+    return wait(`this member does not respond at ${url}: correct --initial-advertise-peer-urls`);
+  }
+
+  /** A member need not reach its own advertised URL, but another process may respond there too. */
+  async #lookAtListed(url: string): Promise<Sighting[]> {
+    const sightings = await lookAt(this.#options, url);
+    if (!this.#options.advertisePeerUrls.includes(url)) return sightings;
+    const { state } = await this.#joiner.presence("");
+    return [{ url, address: undefined, state: state! }, ...sightings];
+  }
+
+  /** All joiners ask in the same order, so that one member usually has the whole queue. */
+  async #askToJoin(running: readonly Running[]): Promise<Step> {
+    const led = running.filter(({ hasLeader }) => hasLeader);
+    const doubt = led.length > 0 ? this.#doubtOf(led) : undefined;
+    if (doubt !== undefined) return wait(doubt);
+    const reasons = new Set<string>();
+    for (const sponsor of led.length > 0 ? led : running) {
+      const outcome = await this.#ask(sponsor);
+      if (outcome.$case === "admitted") return { kind: "join", admission: outcome.value };
+      if (outcome.$case === "refused") throw new Error(`can't join the cluster: ${outcome.value}`);
+      if (outcome.$case === "staysLearner") return this.#noteRole({ staysLearner: outcome.value });
+      if (outcome.$case === "queued") return wait(outcome.value);
+      reasons.add(outcome.value);
+    }
+    return wait([...reasons].join("; "));
+  }
+
+  /**
+   * Says why these members may not be of this member's cluster. A cluster that calls this member
+   * counts as much as a listed one, since the list may be outdated.
+   */
+  #doubtOf(members: readonly Running[]): string | undefined {
+    const { url, clusterId } = members[0]!;
+    const { callers, hasListened } = this.#joiner;
+    const remedy = "correct --join, or stop the wrong one";
+    const other = members.find((each) => each.clusterId !== clusterId);
+    if (other) return `${url} and ${other.url} are members of different clusters: ${remedy}`;
+    const caller = callers.find((each) => each.clusterId !== clusterId);
+    if (caller !== undefined) {
+      const call = `${caller.peerUrls[0]} of cluster ${hexId(caller.clusterId)} calls this member`;
+      return `${url} is of cluster ${hexId(clusterId)}, but ${call}: ${remedy}`;
+    }
+    if (hasListened || callers.length > 0) return undefined;
+    const listening = `listens for ${joinTiming.quietMs(this.#options)} ms`;
+    return `before it joins ${url}, it ${listening} whether another cluster calls it`;
+  }
+
+  async #ask(sponsor: Running): Promise<NonNullable<joinpb.JoinResponse["outcome"]>> {
+    const { url, address, clusterId } = sponsor;
+    // A member without a leader may admit too, as the first voter of two does.
+    const doubt = this.#doubtOf([sponsor]);
+    if (doubt !== undefined) return { $case: "unavailable", value: doubt };
+    const { peerClient, signal } = this.#options;
+    const target = { url, address, timeoutMs: joinTiming.admissionMs(this.#options), signal };
+    try {
+      return await peerClient.postJoin(target, this.#joiner.nextRequest(this, clusterId));
+    } catch (error) {
+      rethrowInvariant(error);
+      return { $case: "unavailable", value: messageOf(error) };
+    }
+  }
+
+  /** Once the old member is removed, only the note has its role. */
+  async #noteRole(role: Pick<joinpb.JoinNote, "staysLearner">): Promise<Step> {
+    await writeJoinNote({ fs: this.#options.fs, dataDir: this.#dataDir }, role);
+    this.staysLearner = role.staysLearner;
+    return wait("it takes the role of its former member");
+  }
+}
+
+function runningOf(sightings: readonly (readonly Sighting[])[]): Running[] {
+  return sightings
+    .flat()
+    .flatMap(({ state, ...at }) => (state.$case === "running" ? { ...at, ...state.value } : []));
+}

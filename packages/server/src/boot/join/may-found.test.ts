@@ -1,0 +1,70 @@
+import { joinpb } from "@kvorum/api";
+import { expect, test } from "vitest";
+import type { Sighting } from "../../replication/membership/join/look-at.ts";
+import { mayFound } from "./may-found.ts";
+
+/** Member n advertises http://10.0.0.n:2380. It responds at an address, or nobody does (0). */
+type Response = readonly [address: string, member: number, changes?: Partial<joinpb.Empty>];
+type List = Readonly<Record<string, readonly Response[]>>;
+
+function decide(list: List, tokens: readonly string[] = []) {
+  const listedUrls = Object.keys(list).map((host) => `http://${host}:2380`);
+  const sightingOf = (url: string, [address, member, changes]: Response): Sighting => {
+    if (member === 0) return { url, address, state: { $case: "failed", value: "refused" } };
+    const own = { id: BigInt(member), peerUrls: [`http://10.0.0.${member}:2380`] };
+    const request = joinpb.JoinRequest.create({ ...own, clusterToken: tokens[member - 1] ?? "" });
+    const localAddress = `10.0.0.${member}:2380`;
+    const value = { request, listedUrls, quietMs: 10, localAddress, objection: "", ...changes };
+    return { url, address, state: { $case: "empty", value } };
+  };
+  const sightings = Object.values(list).map((responses, i) =>
+    responses.map((response) => sightingOf(listedUrls[i]!, response)),
+  );
+  return mayFound(sightings, { id: 1n, quietMs: 10 });
+}
+
+const ONE: Response = ["10.0.0.1", 1];
+const TWO: Response = ["10.0.0.2", 2];
+
+// biome-ignore format: a table reads best as rows.
+test.for<[string, List]>([
+  ["a sole member's advertised URL", { "10.0.0.1": [ONE] }],
+  ["localhost", { localhost: [["::1", 0], ["127.0.0.1", 1, { localAddress: "127.0.0.1:2380" }]] }],
+  ["host names", { a: [ONE], b: [TWO] }],
+  ["a host whose IPv6 address is closed", { a: [["fd00::1", 0], ONE], b: [TWO] }],
+  ["a host with both families", { a: [["fd00::1", 1, { localAddress: "[fd00::1]:2380" }], ONE], b: [TWO] }],
+  ["a host whose own name is a loopback address", { a: [["127.0.1.1", 1, { localAddress: "127.0.1.1:2380" }]], b: [TWO] }],
+  ["a host that advertises its address before NAT", { a: [ONE], b: [["10.0.0.2", 2, { localAddress: "172.17.0.2:2380" }]] }],
+])("founds with %s", ([, list]) => {
+  expect(decide(list)).toMatchObject({ kind: "found", objection: undefined });
+});
+
+// biome-ignore format: a table reads best as rows.
+test.for<[string, List]>([
+  ["a name of two members", { all: [ONE, TWO] }],
+  ["a name whose other member is down", { all: [ONE, ["10.0.0.2", 0]] }],
+  ["a name that has one address so far", { all: [ONE] }],
+  ["a name with a member in each family", { a: [ONE, ["fd00::3", 3]], b: [TWO] }],
+  ["a name beside its only running member", { "10.0.0.1": [ONE], all: [ONE] }],
+  ["a name for each zone", { east: [ONE, ["10.0.0.3", 0]], west: [TWO] }],
+  ["a balancer", { "10.0.0.9": [["10.0.0.9", 1]] }],
+  ["two balancers", { east: [["10.0.0.8", 1]], west: [["10.0.0.9", 2]] }],
+  ["a balancer on this machine", { localhost: [["127.0.0.1", 1, { localAddress: "127.0.0.1:2381" }]] }],
+])("waits with %s, and names the remedy", ([, list]) => {
+  const reason = expect.stringMatching(/may stand for several members.*list each member's/);
+  expect(decide(list)).toEqual({ kind: "wait", reason });
+});
+
+test("only tokens that were given must be equal", () => {
+  const list = { a: [ONE], b: [TWO] };
+  expect(decide(list, ["x", ""]).kind).toBe("found");
+  expect(decide(list, ["x", "y"])).toMatchObject({
+    reason: expect.stringContaining('"x" and "y"'),
+  });
+});
+
+test("any listed member can object to an empty cluster", () => {
+  expect(decide({ a: [ONE], b: [["10.0.0.2", 2, { objection: "why" }]] })).toMatchObject({
+    objection: "http://b:2380 joins no empty cluster: why",
+  });
+});
