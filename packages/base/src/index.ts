@@ -39,6 +39,7 @@ export {
 export { startLivenessTimer } from "./scheduling/liveness-timer.ts";
 export { QueueMeter, type QueueName, queueTotals, throttledMs } from "./scheduling/meters.ts";
 export { Pacer } from "./scheduling/pacer.ts";
+export { fitsReserve } from "./scheduling/reserve.ts";
 export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.ts";
 export { TimeBudget } from "./scheduling/time-budget.ts";
 export { forEachInSlices, pause, turn } from "./scheduling/turn.ts";

@@ -51,4 +51,4 @@ export type { PrefixCount, PrefixCounts } from "./usage/prefix-counts.ts";
 export { type Interval, IntervalTree } from "./watch/interval-tree.ts";
 export type { ResponsePiece, WatchOutput } from "./watch/output.ts";
 export { WatchHub } from "./watch/watch-hub.ts";
-export { WatchStream } from "./watch/watch-stream.ts";
+export { type WatchAccount, WatchStream } from "./watch/watch-stream.ts";

@@ -23,6 +23,8 @@ export interface LessorOptions {
   readonly checkpointIntervalMs?: number | undefined;
   /** Whether checkpoints are written to the store: from cluster version 3.6 on. */
   readonly persistsCheckpoints?: () => boolean;
+  /** Called for each lease that is revoked, also after its expiry. */
+  readonly onRevoked?: ((id: LeaseId) => void) | undefined;
   /** The counters of the lessor that this one replaces, so that counting continues. */
   readonly counters?: Omit<LessorCounters, "leases"> | undefined;
 }
@@ -64,6 +66,7 @@ export class Lessor implements LeaseAttachments {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #minTtlSeconds: number;
   readonly #persistsCheckpoints: () => boolean;
+  readonly #onRevoked: LessorOptions["onRevoked"];
   readonly #leases = new Map<LeaseId, Lease>();
   #keys = new LeasedKeys();
   readonly #expiry = new ExpiryQueue();
@@ -78,6 +81,7 @@ export class Lessor implements LeaseAttachments {
     this.#clock = options.clock;
     this.#minTtlSeconds = options.minTtlSeconds;
     this.#persistsCheckpoints = options.persistsCheckpoints ?? (() => true);
+    this.#onRevoked = options.onRevoked;
     const { granted = 0, revoked = 0, renewed = 0 } = options.counters ?? {};
     this.#counters = { granted, revoked, renewed };
     this.#checkpoints = new CheckpointSchedule(options.checkpointIntervalMs);
@@ -149,6 +153,7 @@ export class Lessor implements LeaseAttachments {
     this.#checkpoints.remove(lease);
     this.#store.delete("lease", bigintToBytes(id));
     this.#counters.revoked++;
+    this.#onRevoked?.(id);
     this.#settle(lease, "leaseNotFound");
   }
 

@@ -53,8 +53,6 @@ export interface WatchCounters {
   streams: number;
   /** etcd_debugging_mvcc_watcher_total */
   watchers: number;
-  /** Approximately what they take of the heap. */
-  watcherBytes: number;
   /** etcd_debugging_mvcc_slow_watcher_total: those that must catch up. */
   slowWatchers: number;
   /** Events handed to outputs, counted for each watcher. */

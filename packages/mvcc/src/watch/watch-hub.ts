@@ -57,7 +57,6 @@ export class WatchHub implements WatchSink {
   readonly #counters: WatchCounters = {
     streams: 0,
     watchers: 0,
-    watcherBytes: 0,
     slowWatchers: 0,
     eventsSent: 0,
     bytesSent: 0,

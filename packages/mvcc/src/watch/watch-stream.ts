@@ -26,8 +26,16 @@ export interface WatchStreamOptions {
   readonly fragmentBytes: number;
   /** Period of progress notifications in ms, jitter included. */
   readonly progressIntervalMs: number;
-  /** Whether there is memory for a new watcher of this size. If absent, there always is. */
-  readonly hasMemory?: ((bytes: number) => boolean) | undefined;
+  /** If absent, every watcher is admitted. */
+  readonly account?: WatchAccount | undefined;
+}
+
+/** Admits and counts the watchers of a stream's client. */
+export interface WatchAccount {
+  /** @returns why a new watcher of this size is refused, or undefined if it is admitted */
+  refusalOf(bytes: number): string | undefined;
+  /** A watch that a compaction has ended keeps its bytes until the client cancels it. */
+  add(change: { readonly watches: number; readonly bytes: number }): void;
 }
 
 /**
@@ -77,7 +85,9 @@ export class WatchStream implements HubStream {
   ): void {
     if (this.#isClosed) return;
     const asked = readCreateRequest(request, {
-      denied: options?.denied ?? this.#memoryRefusal(request),
+      denied:
+        options?.denied ??
+        this.#options.account?.refusalOf(watcherBytesOf(request.key, request.rangeEnd)),
       isTaken: (id) => this.#watchers.has(id),
     });
     if ("cancelReason" in asked) {
@@ -253,6 +263,7 @@ export class WatchStream implements HubStream {
     this.#lagging.delete(watcher);
     this.#core.counters.slowWatchers--;
     watcher.state = "compacted";
+    this.#options.account?.add({ watches: -1, bytes: 0 });
     const { idField } = watcher;
     const header = this.#core.header(0);
     this.#write({ header, idField, canceled: true, compactRevision });
@@ -310,14 +321,9 @@ export class WatchStream implements HubStream {
     this.#watchers.set(id, watcher);
     this.#startRevisionMax = Math.max(this.#startRevisionMax, watcher.startRevision);
     core.counters.watchers++;
-    core.counters.watcherBytes += watcherBytesOf(selector.key, selector.end);
+    this.#options.account?.add({ watches: 1, bytes: watcherBytesOf(selector.key, selector.end) });
     if (watcher.progressNotify) this.#startProgressTimer();
     return watcher;
-  }
-
-  #memoryRefusal({ key, rangeEnd }: etcdserverpb.WatchCreateRequest): string | undefined {
-    if (this.#options.hasMemory?.(watcherBytesOf(key, rangeEnd)) !== false) return undefined;
-    return "the member has no memory for more watches: cancel some, or give it more memory";
   }
 
   #chooseId(asked: bigint): bigint {
@@ -338,9 +344,10 @@ export class WatchStream implements HubStream {
     if (watcher.state === "synced") this.#cohorts.leave(watcher);
     if (watcher.state === "future") this.#core.future.delete(watcher);
     if (this.#lagging.delete(watcher)) this.#core.counters.slowWatchers--;
+    const watches = watcher.state === "compacted" ? 0 : -1;
     watcher.state = "closed";
     const { key, end } = watcher.kind.selector;
-    this.#core.counters.watcherBytes -= watcherBytesOf(key, end);
+    this.#options.account?.add({ watches, bytes: -watcherBytesOf(key, end) });
     this.#core.index.release(watcher.kind.selector);
     this.#core.counters.watchers--;
   }

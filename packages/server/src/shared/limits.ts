@@ -205,6 +205,8 @@ export const serverLimits = {
   clientShareMin: 0.25,
   /** Spare descriptors needed for `leaseQuestionsGrownMax` to apply. Source: four times that. */
   descriptorsPlenty: 1_024,
+  /** From this fraction of the clients' memory or connections on, the log and an alert warn. */
+  clientsWarningFraction: 0.8,
   /** Minimum interval between log lines about refusals for lack of descriptors or memory. */
   refusalReportMs: 60_000,
   /**

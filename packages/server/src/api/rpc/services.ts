@@ -8,7 +8,6 @@ import type { Downgrades } from "../../replication/membership/downgrades.ts";
 import type { Membership } from "../../replication/membership/membership.ts";
 import { ClientMemory } from "../../shared/admission/client-memory.ts";
 import { WorkQueue } from "../../shared/admission/work-queue.ts";
-import { serverLimits } from "../../shared/limits.ts";
 import type { Passwords } from "../../state-machine/auth/passwords.ts";
 import { RequestRefusals } from "../../state-machine/auth/request-refusals.ts";
 import type { Quota } from "../../state-machine/quota.ts";
@@ -22,6 +21,7 @@ import type { CallHook } from "./call/call-hook.ts";
 import { CallLimits } from "./call/call-limits.ts";
 import { CallMetrics } from "./call/call-metrics.ts";
 import { applyCallRules } from "./call/call-rules.ts";
+import { ClientShares } from "./call/client-shares.ts";
 import { guardMethods } from "./call/guard.ts";
 import { Identities } from "./call/identities.ts";
 import type { OpenStreams } from "./call/open-streams.ts";
@@ -105,19 +105,17 @@ export function wireServices(options: ServicesOptions): WiredServices {
   auth.onChange(() => options.openStreams.deny((call) => !identities.recheck(call)));
   const { listItemsMax, authBytesMax } = member.memoryLimits ?? NO_LIMITS;
   const memory = member.clientMemory ?? new ClientMemory(Number.POSITIVE_INFINITY, member);
-  const callLimits = new CallLimits(listItemsMax, memory);
-  memory.track("calls", () => callLimits.usedBytes);
-  memory.track("watchers", () => opened.watchHub.counters.watcherBytes);
-  memory.track("leases", () => opened.lessor.counters.leases * serverLimits.leaseBytes);
+  const callLimits = new CallLimits(listItemsMax, memory, hook);
+  const shares = new ClientShares({ memory, opened, hook });
   const services = [
-    ...keyServices(options, { identities, responder, readQueue, callLimits }, memory),
+    ...keyServices(options, { identities, responder, readQueue, callLimits }, shares),
     new WatchService({
       auth,
       identities,
       reads,
       hub: opened.watchHub,
       history: options.history,
-      hasMemory: (bytes) => memory.admits("watchers", bytes),
+      shares,
       fragmentBytes: member.requestBytesMax + limits.grpcOverheadBytes,
       progressIntervalMs: member.watchProgressIntervalMs,
       prng: member.prng,
@@ -178,7 +176,7 @@ function keyServices(
     readQueue,
     callLimits,
   }: Pick<KvServiceOptions, "identities" | "responder" | "readQueue" | "callLimits">,
-  memory: ClientMemory,
+  shares: ClientShares,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
@@ -207,7 +205,7 @@ function keyServices(
     refusals,
     authority: options.leases,
     limits: member.memoryLimits ?? NO_LIMITS,
-    memory,
+    shares,
     proposer,
     ids,
     quota,

@@ -1,6 +1,7 @@
 import type { Socket } from "node:net";
 import type { Metadata, Peer } from "@kvorum/grpc";
 import { tokenOf } from "../../api/rpc/call/identities.ts";
+import { ipOf } from "../../shared/admission/host-of.ts";
 import { commonNameOf } from "../../shared/tls/common-name.ts";
 import type { AuthStore } from "../../state-machine/auth/auth-store.ts";
 import type { Waiter } from "../../state-machine/auth/tokens/tokens.ts";
@@ -54,8 +55,8 @@ export class Clients {
   }
 
   #add({ socket, address }: Peer): Client {
-    // A dual-stack listener reports IPv4 clients as "::ffff:a.b.c.d". A Unix socket has no address.
-    const ip = socket.remoteAddress?.replace(/^::ffff:(?=.*\.)/, "");
+    const ip = ipOf(socket);
+    // A Unix socket has no address.
     const other = address === ":0" ? "@" : address;
     const client: Client = {
       address:

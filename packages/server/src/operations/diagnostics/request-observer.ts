@@ -1,6 +1,6 @@
 import type { Clock } from "@kvorum/base";
 import type { UnaryCall } from "@kvorum/grpc";
-import type { CallHook, CallRecord, MethodHook } from "../../api/rpc/call/call-hook.ts";
+import type { CallHook, CallRecord, HookedCall, MethodHook } from "../../api/rpc/call/call-hook.ts";
 import type { LeaseExpiry } from "../../replication/lease/lease-expirer.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
@@ -59,6 +59,12 @@ export class RequestObserver implements CallHook {
     this.#outputs = outputs;
     this.#observers.audit = outputs.audit;
     this.#observers.tracer = outputs.tracer;
+  }
+
+  clientOf({ peer, metadata }: Pick<HookedCall, "peer" | "metadata">): string {
+    const { clients } = this.#observers;
+    const { certificate, host } = clients.of(peer);
+    return clients.userOf(metadata) ?? certificate ?? host;
   }
 
   forMethod(path: string): MethodHook {

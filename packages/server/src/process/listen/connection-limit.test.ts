@@ -45,8 +45,8 @@ interface Visit {
   readonly greeting: Promise<string>;
 }
 
-function visit(at: string, request = "hello"): Visit {
-  const socket = connect(Number(at.split(":")[1]), "127.0.0.1");
+function visit(at: string, request = "hello", localAddress = "127.0.0.1"): Visit {
+  const socket = connect({ port: Number(at.split(":")[1]), host: "127.0.0.1", localAddress });
   ends.push(() => socket.destroy());
   socket.on("error", () => {});
   socket.write(request);
@@ -73,13 +73,43 @@ describe("the limit of connections", () => {
     for (let i = 0; i < 2; i++) expect(await visit(ports[0]).greeting).toBe("");
     const message =
       "closing new connections: the others leave no file descriptors or memory for them";
-    expect(lines).toEqual([{ message, address: ports[0], connections: 1 }]);
+    const largest = { "largest-client": "127.0.0.1", "largest-client-connections": 2 };
+    expect(lines).toEqual([
+      { message: expect.stringContaining("nearly used up"), ...largest },
+      { message, address: ports[0], connections: 1, ...largest },
+    ]);
     served[1]!.socket.destroy();
     expect(await waiting[0]!.greeting).toBe("hello");
     // One that gave up waiting takes nobody's place.
     waiting[1]!.socket.destroy();
     waiting[0]!.socket.destroy();
     expect(await waiting[2]!.greeting).toBe("hello");
+  });
+
+  it("serves an address with few connections in place of the newest of the address with most", async ({
+    skip,
+  }) => {
+    skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
+    const limit = new ConnectionLimit(20);
+    const port = await greeter(limit);
+    const leaked: Visit[] = [];
+    for (let i = 0; i < 20; i++) {
+      leaked.push(visit(port));
+      await leaked[i]!.greeting;
+    }
+    const waiting = visit(port);
+    await once(waiting.socket, "connect");
+    const others: Visit[] = [];
+    for (const displaced of [leaked[19]!, leaked[18]!]) {
+      others.push(visit(port, "hello", "127.0.0.2"));
+      await once(displaced.socket, "close");
+      expect(await others.at(-1)!.greeting).toBe("hello");
+    }
+    expect(limit.largest()).toEqual({ host: "127.0.0.1", count: 18 });
+    // Three connections are more than an eighth of 18.
+    expect(limit.hasSlotFor({ remoteAddress: "127.0.0.2" } as Socket)).toBe(false);
+    others[0]!.socket.destroy();
+    expect(await waiting.greeting).toBe("hello");
   });
 
   it.each(["http", "https"])(

@@ -2,8 +2,9 @@ import type { Server, Socket } from "node:net";
 import type { Server as TlsServer } from "node:tls";
 import { nodeClock } from "@kvorum/base/node";
 import type { ClientMemory } from "../../shared/admission/client-memory.ts";
+import { hostOf } from "../../shared/admission/host-of.ts";
 import { serverLimits } from "../../shared/limits.ts";
-import type { Logger } from "../../shared/observe/logger.ts";
+import type { LogFields, Logger } from "../../shared/observe/logger.ts";
 import type { ServerTls } from "../../shared/tls/server-tls.ts";
 import { bindAddress, type ListenAddress } from "./bind-address.ts";
 import type { Caller, ConnectionLimit } from "./connection-limit.ts";
@@ -43,6 +44,7 @@ export class HeldPort {
   /** Connections refused since the log told of them. */
   #refused = 0;
   #toldMs = Number.NEGATIVE_INFINITY;
+  #warnedMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
   constructor(options: HeldPortOptions, caller: Caller) {
@@ -88,11 +90,10 @@ export class HeldPort {
 
   /** Counts heap in the clients' memory until the socket closes. */
   charge(socket: Socket, bytes: number): void {
-    const { connectionLimit } = this.#options;
-    connectionLimit.heapBytes += bytes;
-    socket.on("close", () => {
-      connectionLimit.heapBytes -= bytes;
-    });
+    const { heapBytes } = this.#options.connectionLimit;
+    const host = hostOf(socket);
+    heapBytes.add(host, bytes);
+    socket.on("close", () => heapBytes.add(host, -bytes));
   }
 
   /** Connections that stand go on. */
@@ -120,30 +121,51 @@ export class HeldPort {
       this.#early.delete(socket);
     });
     const { connectionLimit } = this.#options;
-    if (this.#caller === "member" || (this.#hasMemory() && connectionLimit.hasSlot)) {
+    if (
+      this.#caller === "member" ||
+      (this.#hasMemory(socket) && connectionLimit.hasSlotFor(socket))
+    ) {
       this.#admit(socket);
       return;
     }
     this.#probes.examine(socket, (isProbe) => {
       if (socket.destroyed) return;
       if (isProbe) return this.#hand(socket);
-      if (this.#hasMemory()) return this.#admit(socket);
+      if (this.#hasMemory(socket)) return this.#admit(socket);
       // The client tries again, and then finds the memory of the idle connections free.
       connectionLimit.closeIdle();
       socket.destroy();
     });
   }
 
-  #hasMemory(): boolean {
-    return this.#options.clientMemory.admits("connections", this.#options.connectionBytes);
+  #hasMemory(socket: Socket): boolean {
+    const { clientMemory, connectionBytes } = this.#options;
+    return clientMemory.admits("connections", hostOf(socket), connectionBytes);
   }
 
   #admit(socket: Socket): void {
     const { connectionLimit } = this.#options;
     if (this.#caller === "client") this.charge(socket, this.#options.connectionBytes);
-    if (connectionLimit.admit(socket, this.#caller, () => this.#hand(socket))) return;
+    if (connectionLimit.admit(socket, this.#caller, () => this.#hand(socket))) {
+      if (connectionLimit.isNearlySpent) this.#warn();
+      return;
+    }
     socket.destroy();
     this.#tellRefusal();
+  }
+
+  #warn(): void {
+    const nowMs = nodeClock.nowMs();
+    if (nowMs - this.#warnedMs < serverLimits.refusalReportMs) return;
+    this.#warnedMs = nowMs;
+    const message = "clients have nearly used up the file descriptors or memory for connections";
+    this.#options.logger.warn(message, this.#largestFields());
+  }
+
+  #largestFields(): LogFields {
+    const largest = this.#options.connectionLimit.largest();
+    if (largest === undefined) return {};
+    return { "largest-client": largest.host, "largest-client-connections": largest.count };
   }
 
   #tellRefusal(): void {
@@ -152,7 +174,11 @@ export class HeldPort {
     if (nowMs - this.#toldMs < serverLimits.refusalReportMs) return;
     const message =
       "closing new connections: the others leave no file descriptors or memory for them";
-    this.#options.logger.warn(message, { address: this.address, connections: this.#refused });
+    this.#options.logger.warn(message, {
+      address: this.address,
+      connections: this.#refused,
+      ...this.#largestFields(),
+    });
     this.#refused = 0;
     this.#toldMs = nowMs;
   }

@@ -79,7 +79,7 @@ export class NodePorts {
     const clientMemory = new ClientMemory(bytesMax, { logger, clock: nodeClock });
     const slots = Math.floor(bytesMax / connectionBytes.plain);
     const connectionLimit = connectionLimitOfProcess(logger, slots);
-    clientMemory.track("connections", () => connectionLimit.heapBytes);
+    clientMemory.track("connections", { holders: connectionLimit.heapBytes });
     const binding = { config, logger, connectionLimit, clientMemory, connectionBytes };
     const peerPorts = await bindPeers(binding);
     const listening = await bindClients(binding).catch((error: unknown) => {

@@ -15,6 +15,7 @@ import {
   type WatchSink,
 } from "@kvorum/mvcc";
 import { checkpointPath } from "../../data-dir/data-dir-paths.ts";
+import { GrantedLeases } from "../../shared/admission/granted-leases.ts";
 import { type ServerHistograms, storeTimings } from "../../shared/observe/server-histograms.ts";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";
 import { AuthStore } from "../auth/auth-store.ts";
@@ -30,7 +31,7 @@ const CLUSTER_VERSION_KEY = utf8("clusterVersion");
 
 /**
  * The store and the components built on the same content. A snapshot from the leader replaces all
- * but the last four fields while the member runs, so read them on each use and never cache them.
+ * but the last five fields while the member runs, so read them on each use and never cache them.
  */
 export interface OpenedStore {
   backend: FastBackend;
@@ -40,6 +41,7 @@ export interface OpenedStore {
   store: Store;
   lessor: Lessor;
   readonly leaseTime: LeaseTime;
+  readonly grantedLeases: GrantedLeases;
   readonly watchHub: WatchHub;
   readonly alarms: Alarms;
   readonly auth: AuthStore;
@@ -93,12 +95,14 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
   };
   const { backend, engineDirectory, isNew = false } = opening;
   const leaseTime = new LeaseTime(options.clock);
+  const grantedLeases = new GrantedLeases();
   const content = await openContent(opening, {
     backend,
     engineDirectory,
     isNew,
     watchSink,
     leaseTime,
+    grantedLeases,
     signal: options.signal,
   });
   const alarms = new Alarms();
@@ -135,7 +139,7 @@ export async function openStore(opening: OpenStoreOptions): Promise<OpenedStore>
       if (isCorruption(error)) opened.buffered.fail(error);
     },
   });
-  const opened: OpenedStore = { ...content, leaseTime, watchHub, alarms, auth };
+  const opened: OpenedStore = { ...content, leaseTime, grantedLeases, watchHub, alarms, auth };
   hub = watchHub;
   return opened;
 }
@@ -152,7 +156,7 @@ export async function replaceContent(
   { backend, directory }: { readonly backend: Backend; readonly directory: string },
   signal?: AbortSignal,
 ): Promise<void> {
-  const { leaseTime, watchHub, alarms, auth } = opened;
+  const { leaseTime, grantedLeases, watchHub, alarms, auth } = opened;
   const { store, lessor, buffered } = opened;
   const counters = { store: store.counters, lessor: lessor.counters };
   const content = await openContent(opening, {
@@ -161,6 +165,7 @@ export async function replaceContent(
     isNew: false,
     watchSink: watchHub,
     leaseTime,
+    grantedLeases,
     counters,
     signal,
   });
@@ -170,6 +175,7 @@ export async function replaceContent(
   // Reset in the same turn: the revision has jumped, and watchers lack the events in between.
   watchHub.reset();
   lessor.demote();
+  grantedLeases.retain(content.lessor);
   await alarms.load(content.buffered);
   await store.close();
   await buffered.close();
@@ -201,6 +207,7 @@ async function openContent(
     isNew,
     watchSink,
     leaseTime,
+    grantedLeases,
     counters,
     signal,
   }: {
@@ -208,6 +215,7 @@ async function openContent(
     readonly engineDirectory: string | undefined;
     readonly isNew: boolean;
     readonly watchSink: WatchSink;
+    readonly grantedLeases: GrantedLeases;
     readonly leaseTime: LeaseTime;
     /** The counters of the content that this one replaces. */
     readonly counters?: { readonly store: StoreCounters; readonly lessor: LessorCounters };
@@ -233,6 +241,7 @@ async function openContent(
     minTtlSeconds: minLeaseTtlSecondsOf(options),
     checkpointIntervalMs: options.leaseCheckpoints?.intervalMs,
     persistsCheckpoints: () => options.leaseCheckpoints?.persist === true || isFrom36(buffered),
+    onRevoked: (id) => grantedLeases.ended(id),
     counters: counters?.lessor,
   });
   const store = await orClosed(buffered, async () => {

@@ -5,6 +5,11 @@ import type { AppliedResponse } from "../../../state-machine/apply/applied-respo
 
 /** Creates a record for each call, which the guard stores in the call's `state`. */
 export interface CallHook {
+  /**
+   * The name by which a client is counted and limited: its user, else the common name of its
+   * certificate, else its address. A token that this member has not verified yet names no user.
+   */
+  clientOf(call: Pick<HookedCall, "peer" | "metadata">): string;
   /** For calls from clients. @param path "/package.Service/Method" */
   forMethod(path: string): MethodHook;
   /**

@@ -1,6 +1,8 @@
 import { ApiError, apiError, hasMoreItems, REQUEST_LISTS } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import type { ClientMemory } from "../../../shared/admission/client-memory.ts";
+import { Holders } from "../../../shared/admission/holders.ts";
+import type { CallHook, HookedCall } from "./call-hook.ts";
 
 /** What a call takes of the heap beyond what the transport counts for every request. */
 interface Cost {
@@ -49,22 +51,31 @@ const SPENT_TEXT =
 /** The limits of one method. Each function throws an ApiError if the call must be refused. */
 export interface MethodLimits {
   /** Call it when the call begins. */
-  begin(call: object): void;
+  begin(call: HookedCall): void;
   /** Call it before anything decodes a message of the call. Also throws WireError. */
-  take(call: object, message: Uint8Array): void;
+  take(call: HookedCall, message: Uint8Array): void;
+}
+
+/** What one call holds, and the client that it is counted for. */
+interface Held {
+  readonly client: string;
+  bytes: number;
 }
 
 /** Bounds the heap that requests take once they are decoded, and that waiting calls hold. */
 export class CallLimits {
   readonly #itemsMax: number;
   readonly #memory: ClientMemory;
-  readonly #held = new Map<object, number>();
-  usedBytes = 0;
+  readonly #hook: Pick<CallHook, "clientOf">;
+  readonly #held = new Map<object, Held>();
+  readonly #holders = new Holders();
 
   /** @param itemsMax items in all lists of one request */
-  constructor(itemsMax: number, memory: ClientMemory) {
+  constructor(itemsMax: number, memory: ClientMemory, hook: Pick<CallHook, "clientOf">) {
     this.#itemsMax = itemsMax;
     this.#memory = memory;
+    this.#hook = hook;
+    memory.track("calls", { holders: this.#holders });
   }
 
   /** @returns undefined for a method that needs no check */
@@ -74,7 +85,9 @@ export class CallLimits {
     if (cost === FREE && lists === undefined) return undefined;
     return {
       begin: (call) =>
-        cost.isNeverRefused ? this.#hold(call, cost.callBytes) : this.charge(call, cost.callBytes),
+        cost.isNeverRefused
+          ? this.#hold(call, this.#heldBy(call), cost.callBytes)
+          : this.charge(call, cost.callBytes),
       take: (call, message) => {
         if (lists !== undefined && hasMoreItems(message, lists, this.#itemsMax)) {
           throw apiError(path === TXN ? "tooManyOps" : "requestTooLarge");
@@ -88,25 +101,30 @@ export class CallLimits {
    * Counts heap that the call holds until `release`. A call that is alone always fits.
    * @throws ApiError if the budget is spent
    */
-  charge(call: object, bytes: number): void {
+  charge(call: HookedCall, bytes: number): void {
     if (bytes <= UNCOUNTED_BYTES_MAX) return;
-    const heldBytes = this.#held.get(call) ?? 0;
-    if (this.usedBytes > heldBytes && !this.#memory.admits("calls", bytes)) {
+    const held = this.#heldBy(call);
+    if (this.#holders.total > held.bytes && !this.#memory.admits("calls", held.client, bytes)) {
       throw new ApiError(Status.RESOURCE_EXHAUSTED, SPENT_TEXT);
     }
-    this.#hold(call, bytes);
+    this.#hold(call, held, bytes);
   }
 
-  #hold(call: object, bytes: number): void {
-    this.#held.set(call, (this.#held.get(call) ?? 0) + bytes);
-    this.usedBytes += bytes;
+  #heldBy(call: HookedCall): Held {
+    return this.#held.get(call) ?? { client: this.#hook.clientOf(call), bytes: 0 };
+  }
+
+  #hold(call: HookedCall, held: Held, bytes: number): void {
+    this.#held.set(call, held);
+    held.bytes += bytes;
+    this.#holders.add(held.client, bytes);
   }
 
   /** The call has ended. */
   release(call: object): void {
-    const bytes = this.usedBytes === 0 ? undefined : this.#held.get(call);
-    if (bytes === undefined) return;
+    const held = this.#held.size === 0 ? undefined : this.#held.get(call);
+    if (held === undefined) return;
     this.#held.delete(call);
-    this.usedBytes -= bytes;
+    this.#holders.add(held.client, -held.bytes);
   }
 }

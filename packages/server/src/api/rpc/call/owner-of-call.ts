@@ -3,14 +3,14 @@ import type { ProposalOwner } from "../../../state-machine/apply/pending-proposa
 import { fail } from "../response/responder.ts";
 import { recordOf } from "./call-hook.ts";
 
-/** Responds to a call once its proposal is applied. */
-export type OnApplied = Pick<ProposalOwner, "applied">;
+/** Responds to a call once its proposal is applied. `failed` is only told of a failure. */
+export type OnApplied = Pick<ProposalOwner, "applied"> & Partial<Pick<ProposalOwner, "failed">>;
 
 /**
  * The owner of a proposal made for `call`. It passes errors to the call, and is over once the call
  * is cancelled.
  */
-export function ownerOfCall(call: UnaryCall, { applied }: OnApplied): ProposalOwner {
+export function ownerOfCall(call: UnaryCall, { applied, failed }: OnApplied): ProposalOwner {
   const record = recordOf(call);
   record?.proposed();
   return {
@@ -24,6 +24,7 @@ export function ownerOfCall(call: UnaryCall, { applied }: OnApplied): ProposalOw
     },
     failed(error) {
       record?.failed(error);
+      failed?.(error);
       fail(call, error);
     },
   };

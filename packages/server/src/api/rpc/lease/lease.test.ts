@@ -55,26 +55,6 @@ test("a long list of leases lets other work run, and arrives whole", async () =>
   expect(happened).toEqual(["other work", [{ ID: 3n }, { ID: 1n }, { ID: 2n }]]);
 });
 
-test("a grant beyond what the memory allows is refused before it is proposed", () => {
-  const counters = { leases: 2 };
-  let proposed = 0;
-  const service = new LeaseService({
-    limits: { largeJobsMax: 1 },
-    memory: { admits: () => counters.leases < 3 },
-    opened: { auth: { anonymousRefusal() {} }, lessor: { counters } },
-    identities: {},
-    ids: { next: () => 1n },
-    quota: { allows: () => true },
-    proposer: { propose: () => proposed++ },
-  } as unknown as LeaseServiceOptions);
-  const method = new Map(service.methods()).get("/etcdserverpb.Lease/LeaseGrant")!;
-  const grant = () => method.kind === "unary" && method.handle({} as never, Buffer.of());
-  grant();
-  counters.leases++;
-  expect(grant).toThrow("too many leases: the member's memory allows 3");
-  expect(proposed).toBe(1);
-});
-
 const CHECK_MS = 5;
 const FORBIDDEN = 13;
 

@@ -1,5 +1,4 @@
 import {
-  ApiError,
   apiError,
   decodeMessage,
   etcdserverpb,
@@ -8,13 +7,12 @@ import {
   ProposalField,
 } from "@kvorum/api";
 import { assert, type Clock, forEachInSlices, type LeaseId } from "@kvorum/base";
-import { type Method, Status, type StreamCall, type UnaryCall } from "@kvorum/grpc";
+import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import type { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.ts";
 import type { Proposer } from "../../../replication/consensus/proposals/proposer.ts";
 import type { LeaseAuthority } from "../../../replication/lease/lease-authority.ts";
-import type { ClientMemory } from "../../../shared/admission/client-memory.ts";
 import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
-import { serverLimits } from "../../../shared/limits.ts";
+import type { ProposalOwner } from "../../../state-machine/apply/pending-proposals.ts";
 import { refuse } from "../../../state-machine/auth/auth-applier.ts";
 import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
 import type { Access } from "../../../state-machine/auth/range-permissions.ts";
@@ -22,9 +20,10 @@ import type { RequestRefusals } from "../../../state-machine/auth/request-refusa
 import type { Quota } from "../../../state-machine/quota.ts";
 import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
 import type { MemoryLimits } from "../api-options.ts";
+import type { ClientShares } from "../call/client-shares.ts";
 import { failWith } from "../call/guard.ts";
 import type { Identities } from "../call/identities.ts";
-import { type OnApplied, ownerOfCall } from "../call/owner-of-call.ts";
+import { ownerOfCall } from "../call/owner-of-call.ts";
 import { unary } from "../call/unary.ts";
 import { queueRead } from "../response/read-admission.ts";
 import { fail, type Responder } from "../response/responder.ts";
@@ -53,7 +52,7 @@ export interface LeaseServiceOptions {
   readonly refusals: RequestRefusals;
   readonly authority: LeaseAuthority;
   readonly limits: Pick<MemoryLimits, "largeJobsMax">;
-  readonly memory: Pick<ClientMemory, "admits">;
+  readonly shares: Pick<ClientShares, "admitLease">;
   readonly proposer: Proposer;
   readonly ids: ProposalIds;
   readonly quota: Quota;
@@ -90,49 +89,56 @@ export class LeaseService {
   }
 
   #grant(call: UnaryCall, message: Buffer): void {
-    const { quota, onQuotaExceeded, ids, responder } = this.#options;
+    const { quota, onQuotaExceeded, ids, opened, proposer, shares } = this.#options;
     if (!quota.allows(limits.quotaLeaseBytes)) {
       onQuotaExceeded(() => fail(call, apiError("noSpace")));
       return;
     }
     const request = decodeMessage(LeaseGrantRequest, message);
-    this.#refuseTooMany();
     while (request.ID === 0n) request.ID = ids.next() & 0x7fffffffffffffffn;
-    this.#propose(call, ProposalField.leaseGrant, LeaseGrantRequest.encode(request).finish(), {
-      applied(response) {
-        assert(response.kind === "leaseGrant", `a grant got a response of kind ${response.kind}`);
-        const body = { header: undefined, ID: response.id, TTL: response.ttl, error: "" };
-        call.respond(responder.withHeader(LeaseGrantResponse.encode(body).finish()));
-      },
+    const encoded = LeaseGrantRequest.encode(request).finish();
+    this.#asUser(call, (who) => {
+      const client = shares.admitLease(call);
+      proposer.propose(ProposalField.leaseGrant, encoded, this.#grantOwner(call, client), who);
+      // Counted last, since the proposer throws some of its refusals.
+      opened.grantedLeases.proposed(client);
     });
   }
 
-  /** Leases are on the heap, and a member with too many could not start again. @throws ApiError */
-  #refuseTooMany(): void {
-    const { memory, opened } = this.#options;
-    if (memory.admits("leases", serverLimits.leaseBytes)) return;
-    const text = `too many leases: the member's memory allows ${opened.lessor.counters.leases}; revoke some, or give it more memory`;
-    throw new ApiError(Status.RESOURCE_EXHAUSTED, text);
+  /** Responds to a grant, and settles it in the client's count. */
+  #grantOwner(call: UnaryCall, client: string): ProposalOwner {
+    const { opened, responder } = this.#options;
+    return ownerOfCall(call, {
+      applied(response) {
+        assert(response.kind === "leaseGrant", `a grant got a response of kind ${response.kind}`);
+        const { id, ttl } = response;
+        opened.grantedLeases.settled(client, opened.lessor.has(id) ? id : undefined);
+        const body = { header: undefined, ID: id, TTL: ttl, error: "" };
+        call.respond(responder.withHeader(LeaseGrantResponse.encode(body).finish()));
+      },
+      failed: () => opened.grantedLeases.settled(client, undefined),
+    });
   }
 
   #revoke(call: UnaryCall, message: Buffer): void {
-    const { responder } = this.#options;
+    const { proposer, responder } = this.#options;
     const { LeaseRevokeRequest } = etcdserverpb;
     // Re-encoded, so that no bytes after an end-group tag get into the entry.
     const request = LeaseRevokeRequest.encode(decodeMessage(LeaseRevokeRequest, message)).finish();
-    this.#propose(call, ProposalField.leaseRevoke, request, {
-      applied: () => call.respond(responder.withHeader(NO_BYTES)),
+    const applied = () => call.respond(responder.withHeader(NO_BYTES));
+    this.#asUser(call, (who) => {
+      proposer.propose(ProposalField.leaseRevoke, request, ownerOfCall(call, { applied }), who);
     });
   }
 
   /**
    * Any user may propose; permissions on the lease's keys are checked when the entry is applied.
    */
-  #propose(call: UnaryCall, field: ProposalField, request: Uint8Array, onApplied: OnApplied): void {
-    const { proposer, opened } = this.#options;
+  #asUser(call: UnaryCall, propose: (who: AuthInfo | undefined) => void): void {
+    const { opened } = this.#options;
     this.#identified(call, (who) => {
       refuse(opened.auth.anonymousRefusal(who));
-      proposer.propose(field, request, ownerOfCall(call, onApplied), who);
+      propose(who);
     });
   }
 

@@ -6,6 +6,7 @@ import type { ReadIndexQueue } from "../../../replication/consensus/read-index.t
 import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
 import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
 import { recordOf } from "../call/call-hook.ts";
+import type { ClientShares } from "../call/client-shares.ts";
 import { failWith } from "../call/guard.ts";
 import type { Identities } from "../call/identities.ts";
 import { HISTORY, requireHistory, type WatchHistory } from "./watch-history.ts";
@@ -21,8 +22,8 @@ export interface WatchServiceOptions {
   readonly fragmentBytes: number;
   /** --watch-progress-notify-interval; up to a tenth is added for each stream. */
   readonly progressIntervalMs: number;
-  /** Whether there is memory for a new watcher of this size. */
-  readonly hasMemory?: (bytes: number) => boolean;
+  /** If absent, every watch is admitted. */
+  readonly shares?: Pick<ClientShares, "watchAccountOf">;
   readonly prng: Prng;
   readonly clock: Clock;
 }
@@ -57,7 +58,7 @@ export class WatchService {
     const stream = hub.openStream({
       output,
       group: call.peer,
-      hasMemory: this.#options.hasMemory,
+      account: this.#options.shares?.watchAccountOf(call),
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
