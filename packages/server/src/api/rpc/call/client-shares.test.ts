@@ -99,7 +99,10 @@ test("a lease stops counting when it fails, is revoked, or is missing from a sna
   opened.lessor.revoke(1n, () => {});
   expect(count()).toBe(1);
   const opening = await openingOf(clock, new MemoryDisk());
-  await replaceContent(opened, opening, { backend: opening.backend, directory: "/test" });
+  await Promise.all([
+    replaceContent(opened, opening, { backend: opening.backend, directory: "/test" }),
+    clock.run(1_000),
+  ]);
   expect(count()).toBe(0);
 });
 
