@@ -64,7 +64,6 @@ async function main(): Promise<void> {
     hasMember: (dataDir) => existsSync(join(dataDir, "member")),
     defaultHost: detectDefaultHost(),
     isCalledEtcd: programName() === "etcd",
-    findLogProblem,
     runtime: {
       nodeVersion: process.version,
       platform: process.platform,
@@ -214,15 +213,6 @@ function openLog(config: LoggingConfig): NodeLogger {
     logger.fatal("failed to open the log", { error: reason });
     new OperatorConsole(process.env).say(explainUnopenedLog(reason));
     process.exit(1);
-  }
-}
-
-function findLogProblem(config: LoggingConfig): string | undefined {
-  try {
-    createLogger({ config, clock: nodeClock }).close();
-    return undefined;
-  } catch (error) {
-    return messageOf(error);
   }
 }
 

@@ -33,8 +33,6 @@ export interface ParseInput {
   readonly defaultHost?: string | undefined;
   /** Called `etcd`, the server adopts a data directory that it can give back. */
   readonly isCalledEtcd?: boolean;
-  /** Why this log can't be opened. Asked only for the legacy variable or key `log-output`. */
-  readonly findLogProblem?: (logging: LoggingConfig) => string | undefined;
 }
 
 /**
@@ -210,12 +208,7 @@ function finish(input: ParseInput, { notices, source, ...found }: Found): ParseR
   const { defaultHost, isCalledEtcd = false, hasMember = () => false } = input;
   const { advertiseMissing, engineSource } = found;
   const origin = { advertiseMissing, engineSource, defaultHost, isCalledEtcd, source };
-  const translation = translateLegacy(found.values, found.legacy, (values) => {
-    const trial = settleConfig(values, origin, []);
-    if (trial.kind !== "ok") return trial.message;
-    const isLogTranslated = values.isGiven("log-outputs") && !found.values.isGiven("log-outputs");
-    return isLogTranslated ? input.findLogProblem?.(trial.config.logging) : undefined;
-  });
+  const translation = translateLegacy(found.values, found.legacy);
   if (translation.kind === "error") return failed(input, notices, translation.message);
   const { values } = translation;
   notices.push(...translation.notices);

@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type ParseInput, parseConfig } from "../parse-config.ts";
 import { environmentName } from "../sources/environment.ts";
-import { translatedFlags } from "./legacy-flags.ts";
 
 function parse(argv: readonly string[], rest: Partial<ParseInput> = {}) {
   return parseConfig({ argv, env: {}, readFile: () => Buffer.alloc(0), ...rest });
@@ -116,40 +115,11 @@ describe("the new name wins", () => {
 });
 
 describe("an old variable or key", () => {
-  const VALUES = [
-    "true",
-    "false",
-    "0",
-    "-1",
-    "1e99",
-    "-5s",
-    "x",
-    "[1]",
-    "{a: b}",
-    "default,stdout",
-  ];
-
-  test.each(translatedFlags)("never fails a start: $name", ({ name, yaml }) => {
-    for (const value of VALUES) {
-      const results = [
-        parse([], { env: { [environmentName(name)]: value } }),
-        parseFile(`${yaml}: ${value}`),
-      ];
-      for (const { error, warnings } of results.map(outcome)) {
-        expect([value, error, warnings.length]).toEqual([value, undefined, 1]);
-      }
-      expect(results.map(({ kind }) => kind)).toEqual(["run", "run"]);
-    }
-  });
-
-  test("is dropped alone, with the reason", () => {
-    const env = { ETCD_EXPERIMENTAL_MEMORY_MLOCK: "true", ETCD_LOG_OUTPUT: "/a", ETCD_DEBUG: "1" };
-    const { config, warnings } = outcome(parse([], { env, findLogProblem: () => "EACCES" }));
-    expect(config?.logging).toMatchObject({ level: "debug", outputs: ["default"] });
-    expect(warnings[0]?.ignored).toEqual({
-      ETCD_EXPERIMENTAL_MEMORY_MLOCK: expect.stringContaining("not supported"),
-      ETCD_LOG_OUTPUT: "EACCES",
-    });
+  test("is refused where its successor would be", () => {
+    const errorOf = (env: Record<string, string>) => outcome(parse([], { env })).error;
+    expect(errorOf({ ETCD_EXPERIMENTAL_MEMORY_MLOCK: "true" })).toContain("is not supported");
+    expect(errorOf({ ETCD_DEBUG: "x" })).toMatch(/^invalid value "x" for ETCD_DEBUG/);
+    expect(outcome(parseFile("debug: x")).error).toMatch(/debug.*"x"/);
   });
 
   test("without a successor is unknown", () => {

@@ -10,9 +10,6 @@ import {
   translatedFlags,
 } from "./legacy-flags.ts";
 
-/** Why these values can't start a member; undefined if they can. */
-export type FindProblem = (values: FlagValues) => string | undefined;
-
 export type Translation =
   /** `notices` has one warning for all settings, or nothing if there were none. */
   | { readonly kind: "ok"; readonly values: FlagValues; readonly notices: readonly Notice[] }
@@ -22,24 +19,19 @@ const WARNING = "settings of etcd 3.4 to 3.6 are deprecated; use their successor
 
 /**
  * Adds the successors of `settings` to a copy of `given`. A new name wins over an old one, and an
- * old flag over its variable.
- *
- * A flag counts as if its successor had been written. A variable or key is dropped if it would
- * fail the start, because earlier releases ignored it and started.
+ * old flag over its variable. A setting counts as if its successor had been written.
  */
 export function translateLegacy(
   given: FlagValues,
   settings: readonly LegacySetting[],
-  findProblem: FindProblem,
 ): Translation {
   let values = given;
   const translated: Record<string, string> = {};
   const ignored: Record<string, string> = {};
-  for (const { flag, written, source, parsed } of inOrder(settings)) {
+  for (const { flag, written, parsed } of inOrder(settings)) {
     const { successor } = flag;
-    if (parsed.kind === "error") {
-      ignored[written] = parsed.message;
-    } else if (successor.kind === "none") {
+    if (parsed.kind === "error") return parsed;
+    if (successor.kind === "none") {
       if (successor.refusal !== undefined && parsed.value !== "" && parsed.value !== "off") {
         const what = `${written}=${goQuote(String(parsed.value))}`;
         return { kind: "error", message: `${what} was removed from etcd: ${successor.refusal}` };
@@ -48,13 +40,7 @@ export function translateLegacy(
     } else if (isSet(values, successor)) {
       ignored[written] = `${nameOf(successor)} is already set`;
     } else {
-      const next = withSuccessor(values, successor, parsed.value);
-      const problem = source === "flag" ? undefined : findProblem(next);
-      if (problem !== undefined && problem !== findProblem(values)) {
-        ignored[written] = problem;
-        continue;
-      }
-      values = next;
+      values = withSuccessor(values, successor, parsed.value);
       translated[written] = nameOf(successor);
     }
   }
@@ -74,7 +60,12 @@ export function takeLegacyVariables(env: Environment): {
     const text = env[written];
     delete rest[written];
     if (!text) continue;
-    settings.push({ flag, written, source: "variable", parsed: parseFlagValue(flag, text) });
+    let parsed = parseFlagValue(flag, text);
+    if (parsed.kind === "error") {
+      const message = `invalid value ${goQuote(text)} for ${written}: ${parsed.message}`;
+      parsed = { kind: "error", message };
+    }
+    settings.push({ flag, written, source: "variable", parsed });
   }
   return { settings, rest };
 }

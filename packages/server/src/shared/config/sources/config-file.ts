@@ -135,20 +135,13 @@ function readValues({ typed, written }: Document): FlagValues {
   return values;
 }
 
-/** A wrong value is returned, not thrown: an old key never fails a start. */
 function readLegacy({ typed, written }: Document): LegacySetting[] {
   return translatedFlags.flatMap((flag): LegacySetting[] => {
     const path = [flag.yaml!];
     const found = find(typed, path);
     if (found === undefined || found === null) return [];
-    const setting = { flag, written: flag.yaml!, source: "file" } as const;
-    try {
-      const value = toValue(flag, { found, written: find(written, path) });
-      return [{ ...setting, parsed: { kind: "ok", value } }];
-    } catch (error) {
-      if (!(error instanceof FileProblem)) throw error;
-      return [{ ...setting, parsed: { kind: "error", message: error.message } }];
-    }
+    const value = toValue(flag, { found, written: find(written, path) });
+    return [{ flag, written: flag.yaml!, source: "file", parsed: { kind: "ok", value } }];
   });
 }
 
