@@ -2,7 +2,6 @@
 // whether the WAL can continue the store. It is pure, and every rule is in `RULES`, so the start,
 // the repair and the offline tools all reach the same verdict.
 
-import { join } from "node:path";
 import { REPAIR_MEMBER, REPLACE_MEMBER } from "@kvorum/backends";
 import { hexId, type LogIndex } from "@kvorum/base";
 import { type DataDirPaths, isWalApart, memberPath } from "../data-dir-paths.ts";
@@ -11,7 +10,6 @@ import type { History } from "../history/history.ts";
 import { StorageError } from "../storage-error.ts";
 import type { Position } from "../stores/position.ts";
 import { missingDatabase, receivedDatabasePath } from "../stores/received-marks.ts";
-import { HISTORY_MARK_NAME } from "../wal/history-mark.ts";
 import { endsTooEarly } from "../wal/open-log.ts";
 import { FOUNDING_TERM } from "../wal/records.ts";
 import { newestSnapshotIndex, type WalSummary } from "./wal-summary.ts";
@@ -126,12 +124,11 @@ function historiesDiffer(
 ): StorageError | undefined {
   const { history: stored, position } = store;
   if (stored !== undefined) return logged && contradiction(paths, { stored, logged });
-  if (position.index === 0 || !wal.hasHistoryMark) return undefined;
+  if (position.index === 0 || wal.historyMark === undefined) return undefined;
   return otherHistory(
     paths,
     "the store of this WAL records its history, but this store doesn't: it is from a restore, " +
-      "from etcd or from before an upgrade. If it is this WAL's after all, delete " +
-      join(paths.walDirectory, HISTORY_MARK_NAME),
+      `from etcd or from before an upgrade. If it is this WAL's after all, delete ${wal.historyMark}`,
   );
 }
 

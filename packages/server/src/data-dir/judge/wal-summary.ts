@@ -8,7 +8,7 @@ import { decodeHistory, type History, historyFrom } from "../history/history.ts"
 import { StorageError } from "../storage-error.ts";
 import type { Position } from "../stores/position.ts";
 import { hasReceived } from "../stores/received-marks.ts";
-import { hasHistoryMark } from "../wal/history-mark.ts";
+import { findHistoryMark } from "../wal/history-mark.ts";
 import type { LoadingBound } from "../wal/loaded-entries.ts";
 import { endOf, type WalEnd } from "../wal/open-log.ts";
 import {
@@ -41,8 +41,8 @@ export interface WalSummary {
   readonly history: History;
   /** The history that the WAL has last saved. */
   readonly savedHistory: History | undefined;
-  /** Whether the WAL's store is known to record its history. */
-  readonly hasHistoryMark: boolean;
+  /** The path of the file which says that the WAL's store records its history. */
+  readonly historyMark: string | undefined;
   /** Whether this WAL is in --wal-dir, and the data directory has another. */
   readonly hidesAnother: boolean;
   /** Undefined only if there is `damage`. */
@@ -134,7 +134,7 @@ export async function summarizeWal(
     firstMembers: firstMembersOf(start, entries[0]),
     history: history.build(Math.max(hardState.commit, applied)),
     savedHistory: outline?.history && decodeHistory(outline.history),
-    hasHistoryMark: outline !== undefined && (await hasHistoryMark(fs, directory)),
+    historyMark: outline && (await findHistoryMark(fs, directory)),
     hidesAnother: await hidesAnotherWal(location),
     end: collected && endOf(collected, directory),
     damage,

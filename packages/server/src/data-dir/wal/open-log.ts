@@ -3,7 +3,7 @@ import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from
 import type { Entry, HardState } from "@kvorum/raft";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.ts";
 import { fromSystemError, StorageError } from "../storage-error.ts";
-import { removeHistoryMark } from "./history-mark.ts";
+import { HISTORY_MARK_NAME, removeHistoryMark } from "./history-mark.ts";
 import type { LoadingBound } from "./loaded-entries.ts";
 import { mayPreallocate } from "./may-preallocate.ts";
 import {
@@ -89,7 +89,7 @@ export async function createLog(options: CreateWalOptions): Promise<LogEnd> {
 
 /** Whether a file may be in a directory that gets a new WAL. A fresh volume has lost+found. */
 export function isNoLogData(name: string): boolean {
-  return /^(lock|lost\+found)$|\.(tmp|broken)$/.test(name);
+  return name === HISTORY_MARK_NAME || /^(lock|lost\+found)$|\.(tmp|broken)$/.test(name);
 }
 
 async function requireNoLog(fs: FileSystem, directory: string): Promise<void> {

@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import type { File, FileSystem } from "@kvorum/base";
-import { HISTORY_MARK_NAME, hasHistoryMark } from "./history-mark.ts";
+import { findHistoryMark } from "./history-mark.ts";
 import { mayPreallocate } from "./may-preallocate.ts";
 import { createSegmentFile } from "./segment-file.ts";
 
@@ -83,9 +83,9 @@ export class SegmentPipeline {
 
 /** Removes the segments that were being prepared when a process ended. etcd uses two names. */
 export async function removePrepared(fs: FileSystem, directory: string): Promise<void> {
-  const second = (await hasHistoryMark(fs, directory)) ? [] : [HISTORY_MARK_NAME];
-  for (const name of [PREPARED_NAME, ...second]) {
+  const mark = await findHistoryMark(fs, directory);
+  for (const name of [PREPARED_NAME, "1.tmp"]) {
     const path = join(directory, name);
-    if ((await fs.stat(path)) !== undefined) await fs.remove(path);
+    if (path !== mark && (await fs.stat(path)) !== undefined) await fs.remove(path);
   }
 }
