@@ -31,6 +31,9 @@ test.each([
   ["909ba1b", "lmdb", 1],
   ["909ba1b", "leveldb", 1],
   ["909ba1b", "sqlite", 2],
+  ["6da7a84", "lmdb", 1],
+  ["6da7a84", "leveldb", 1],
+  ["6da7a84", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const dataDir = join(unpack(`${commit}-${engine}.tar.xz`), "old");
@@ -43,13 +46,16 @@ test.each([
   }
 });
 
-test.each(["5fba993", "909ba1b"])("an encrypted backup of %s is restored whole", async (commit) => {
-  const backup = join(unpack(`${commit}-lmdb.backup.txz`), "backup");
-  const dataDir = join(backup, "old");
-  const source = [`file://${join(backup, "archive")}`, "--backup-key-file", join(backup, "key")];
-  await backupJson("restore", ...source, "--data-dir", dataDir, "--bump-revision=0");
-  await expectContent(`${commit}-lmdb.expect`, { dataDir, backend: "lmdb", start: "first" });
-});
+test.each(["5fba993", "909ba1b", "6da7a84"])(
+  "an encrypted backup of %s is restored whole",
+  async (commit) => {
+    const backup = join(unpack(`${commit}-lmdb.backup.txz`), "backup");
+    const dataDir = join(backup, "old");
+    const source = [`file://${join(backup, "archive")}`, "--backup-key-file", join(backup, "key")];
+    await backupJson("restore", ...source, "--data-dir", dataDir, "--bump-revision=0");
+    await expectContent(`${commit}-lmdb.expect`, { dataDir, backend: "lmdb", start: "first" });
+  },
+);
 
 const beside = (name: string) => fileURLToPath(new URL(name, import.meta.url));
 

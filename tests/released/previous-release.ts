@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 /** The release that users upgrade from. It changes when the version in package.json rises. */
-export const PREVIOUS = { commit: "909ba1beaeb77c175a476dd3cabf40fbb13d0b46", version: "0.5.0" };
+export const PREVIOUS = { commit: "6da7a848e6f45d6b36f587274d5480493b4266f4", version: "0.6.0" };
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
