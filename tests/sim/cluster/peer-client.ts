@@ -110,7 +110,7 @@ export class SimulatedPeerClient extends PeerClient {
     const body = encodeRepairJson({ ...request, from });
     const serve = async (donor: SimulatedTransport) => {
       try {
-        return encodeRepairJson(donor.host.donate(decodeRepairRequest(body), "brotli"));
+        return encodeRepairJson(donor.host.donate(decodeRepairRequest(body), "zstd"));
       } catch (error) {
         if (network.listeners.get(url) === donor) rethrowInvariant(error);
         throw new PeerError("REFUSED", messageOf(error), { status: 500 });

@@ -1,5 +1,5 @@
 import { writeFileSync } from "node:fs";
-import { brotliDecompressSync } from "node:zlib";
+import { zstdDecompressSync } from "node:zlib";
 import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { mvccLimits } from "@kvorum/mvcc";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
@@ -35,8 +35,8 @@ export function describeSeeds(suite: Suite): void {
 
   // Node's thread pool decompresses snapshots in real time, which no seed could replay.
   beforeAll(() => {
-    const spy = vi.spyOn(codecOf("brotli")!, "decompress");
-    spy.mockImplementation(async (payload) => brotliDecompressSync(payload));
+    const spy = vi.spyOn(codecOf("zstd")!, "decompress");
+    spy.mockImplementation(async (payload) => zstdDecompressSync(payload));
     return () => spy.mockRestore();
   });
 

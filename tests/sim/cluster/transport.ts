@@ -132,8 +132,8 @@ export class SimulatedTransport implements MemberTransport {
     return this.#form;
   }
 
-  snapshotCoding(): "brotli" {
-    return "brotli";
+  snapshotCoding(): "zstd" {
+    return "zstd";
   }
 
   sendSnapshot(message: Message, content: SnapshotContent): void {

@@ -53,7 +53,7 @@ export interface PagesLayout {
  * How the blocks of a record stream are compressed; "none" is for a stream that stays in the process. With
  * "+sealed", values that are stored compressed may be sent unchanged.
  */
-export type Coding = `${"none" | "brotli" | "zstd"}${"" | "+sealed"}`;
+export type Coding = `${"none" | "zstd"}${"" | "+sealed"}`;
 
 /** A file whose first `sizeBytes` are sent; they don't change meanwhile. */
 export interface SentFile {

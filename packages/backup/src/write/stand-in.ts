@@ -18,7 +18,7 @@ export interface BackupPeers {
   ids(): readonly MemberId[];
   /** Undefined unless this member follows a leader. */
   followed(): { readonly leader: MemberId; readonly term: Term } | undefined;
-  /** "none" for a member that makes no backup, and undefined if it doesn't tell. Never rejects. */
+  /** "none" for a member that makes no backup, and undefined if it is silent. Never rejects. */
   ask(id: MemberId): Promise<BackupStanding | "none" | undefined>;
 }
 

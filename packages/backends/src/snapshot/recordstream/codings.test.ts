@@ -1,10 +1,11 @@
+import { brotliCompressSync, constants } from "node:zlib";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { loadEngine } from "../../engines/load-engine.ts";
 import type { Coding } from "../../port/packed-formats.ts";
 import type { Op } from "../../port/port.ts";
-import { codecOf } from "./codings.ts";
+import { codecOf, decoderWith } from "./codings.ts";
 import { readBlocks } from "./read-blocks.ts";
 import { recordStream } from "./record-stream.ts";
 import { bytesOf, sourceOf } from "./test-stream.ts";
@@ -26,8 +27,6 @@ async function streamOf(engine: string, coding: Coding): Promise<Buffer> {
 
 // The number in a block's header.
 test.each([
-  ["memory", "brotli", 1],
-  ["lmdb", "brotli", 1],
   ["memory", "zstd", 2],
   ["lmdb", "zstd", 2],
 ] as const)(
@@ -56,17 +55,21 @@ test("a block that is freed gives up its memory, and no other", async () => {
   expect(left).toEqual([0, 2_000_000, 500]);
 });
 
-test.each(["brotli", "zstd"] as const)(
-  "%s allocates by the content, not by its claimed length",
-  async (coding) => {
-    const codec = codecOf(coding)!;
-    const content = Buffer.alloc(40_000_000, "pod");
-    const payload = codec.compress(content);
-    const allocate = vi.spyOn(Buffer, "allocUnsafe");
-    onTestFinished(() => allocate.mockRestore());
-    expect((await codec.decompress(payload, 2 ** 30)).equals(content)).toBe(true);
-    const largest = Math.max(...allocate.mock.calls.map(([bytes]) => bytes));
-    expect(largest).toBeGreaterThan(0);
-    expect(largest).toBeLessThanOrEqual(content.length);
-  },
-);
+test.each([
+  [
+    "Brotli",
+    1,
+    (content: Buffer) =>
+      brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 0 } }),
+  ],
+  ["zstd", 2, codecOf("zstd")!.compress],
+])("%s allocates by the content, not by its claimed length", async (_, id, compress) => {
+  const content = Buffer.alloc(40_000_000, "pod");
+  const payload = compress(content);
+  const allocate = vi.spyOn(Buffer, "allocUnsafe");
+  onTestFinished(() => allocate.mockRestore());
+  expect((await decoderWith(id)!.decompress(payload, 2 ** 30)).equals(content)).toBe(true);
+  const largest = Math.max(...allocate.mock.calls.map(([bytes]) => bytes));
+  expect(largest).toBeGreaterThan(0);
+  expect(largest).toBeLessThanOrEqual(content.length);
+});

@@ -6,11 +6,9 @@ export function allowsSealed(coding: Coding): boolean {
   return coding.endsWith("+sealed");
 }
 
-export interface Codec {
+interface Decoder {
   /** What stands in the header of a block. */
   readonly id: number;
-  /** The result is the caller's. */
-  compress(content: Buffer): Buffer;
   /**
    * In Node's thread pool. The result is the caller's, who checks its length.
    * @param bytes expected of the content
@@ -19,8 +17,11 @@ export interface Codec {
   decompress(payload: Buffer, bytes: number): Promise<Buffer>;
 }
 
-/** Source: measured on pods in JSON; a larger window takes memory and finds no more in a block. */
-const BROTLI_WINDOW_BITS = 18;
+export interface Codec extends Decoder {
+  /** The result is the caller's. */
+  compress(content: Buffer): Buffer;
+}
+
 /**
  * Source: measured on a cluster's objects; as small as Brotli's lowest, and lower ones are no
  * quicker.
@@ -29,21 +30,9 @@ const ZSTD_LEVEL = -3;
 /** Bounds what a block's header can make the reader allocate before the payload has filled it. */
 const OUTPUT_CHUNK_BYTES_MAX = 32 * 1024 * 1024;
 
-/** For backups, and for peers that ask for it. At its lowest quality it is as fast as Snappy. */
-const BROTLI: Codec = {
-  id: 1,
-  compress(content) {
-    const params = {
-      [zlib.constants.BROTLI_PARAM_QUALITY]: zlib.constants.BROTLI_MIN_QUALITY,
-      [zlib.constants.BROTLI_PARAM_LGWIN]: BROTLI_WINDOW_BITS,
-      [zlib.constants.BROTLI_PARAM_SIZE_HINT]: content.length,
-    };
-    return zlib.brotliCompressSync(content, { params, ...inOnePiece(content.length) });
-  },
-  decompress: decompressing("brotliDecompress"),
-};
+/** Backups of releases up to 0.6.0 have such blocks, and so do snapshots from members of 0.6.0. */
+const BROTLI: Decoder = { id: 1, decompress: decompressing("brotliDecompress") };
 
-/** It takes three quarters of Brotli's time to compress, and a quarter to decompress. */
 const ZSTD: Codec = {
   id: 2,
   compress(content) {
@@ -54,16 +43,15 @@ const ZSTD: Codec = {
 };
 
 export function codecOf(coding: Coding): Codec | undefined {
-  if (coding.startsWith("none")) return undefined;
-  return coding.startsWith("zstd") ? ZSTD : BROTLI;
+  return coding.startsWith("none") ? undefined : ZSTD;
 }
 
 /** Undefined for an unknown number. */
-export function codecWith(id: number): Codec | undefined {
-  return [BROTLI, ZSTD].find((codec) => codec.id === id);
+export function decoderWith(id: number): Decoder | undefined {
+  return [BROTLI, ZSTD].find((decoder) => decoder.id === id);
 }
 
-function decompressing(name: "brotliDecompress" | "zstdDecompress"): Codec["decompress"] {
+function decompressing(name: "brotliDecompress" | "zstdDecompress"): Decoder["decompress"] {
   return (payload, bytes) => {
     const whole = inOnePiece(bytes).chunkSize;
     const chunkSize = Math.min(whole, OUTPUT_CHUNK_BYTES_MAX);

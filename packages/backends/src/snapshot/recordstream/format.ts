@@ -1,7 +1,7 @@
 import type { FastBatch } from "../../port/fast-paths.ts";
 import { BackendError, type Bucket } from "../../port/port.ts";
 import { BUCKET_IDS } from "../../shared/checksum/bucket-id.ts";
-import { codecWith } from "./codings.ts";
+import { decoderWith } from "./codings.ts";
 
 /**
  * The wire format in which members send a view's records: blocks of about a megabyte, each of one
@@ -21,8 +21,8 @@ import { codecWith } from "./codings.ts";
  * content       = length of the key (4) and of the value (4) of each record | key and value of each
  * end mark      = records (8) and bytes (8) of the content of all blocks
  * ```
- * The checksums are chained from block to block, so the last one covers the whole stream. Every
- * receiver reads Brotli; codings 2 and 3 go only to one that has asked for them.
+ * The checksums are chained from block to block, so the last one covers the whole stream. Coding 1
+ * is only read, and coding 3 goes only to a receiver that has asked for it.
  */
 export interface BlockHeader {
   readonly payloadBytes: number;
@@ -78,7 +78,7 @@ export function readHeader(bytes: Buffer): BlockHeader {
   const isKnown =
     coding === CODING_SEALED
       ? hasRevisions
-      : coding === CODING_NONE || codecWith(coding) !== undefined;
+      : coding === CODING_NONE || decoderWith(coding) !== undefined;
   if (Math.max(payloadBytes, contentBytes) > CONTENT_BYTES_MAX || !isKnown) {
     throw corruptStream(`no block begins with (hex)${bytes.toString("hex")}`);
   }

@@ -1,3 +1,4 @@
+import { brotliCompressSync, constants } from "node:zlib";
 import { crc32c } from "@kvorum/base/checksum";
 import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
@@ -69,6 +70,13 @@ function refusingSource(bytes: Buffer): ByteSource {
 }
 
 /** Every checksum of a block is right, whatever was changed before. */
+/** Members only read this coding. */
+const BROTLI = {
+  id: 1,
+  compress: (content: Buffer) =>
+    brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 0 } }),
+};
+
 function recordStream(mutator: Mutator): Buffer {
   const parts: Buffer[] = [];
   const totals = { records: 0, bytes: 0 };
@@ -91,7 +99,7 @@ function recordStream(mutator: Mutator): Buffer {
   for (let blocks = mutator.below(4); blocks > 0; blocks--) {
     const isSealed = mutator.oneIn(3);
     const { content, records } = contentOf(mutator, { isSealed });
-    const codec = isSealed ? undefined : codecOf(mutator.pick(["none", "brotli", "zstd"]));
+    const codec = isSealed ? undefined : mutator.pick([undefined, BROTLI, codecOf("zstd")]);
     const valid = codec?.compress(content) ?? content;
     const payload = mutator.oneIn(10) ? mutator.bytes(valid) : valid;
     const bucketId = isSealed ? BUCKET_IDS.key : mutator.pick(Object.values(BUCKET_IDS));

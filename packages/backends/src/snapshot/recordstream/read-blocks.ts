@@ -5,7 +5,7 @@ import type { Bucket } from "../../port/port.ts";
 import { BUCKET_NAMES } from "../../shared/checksum/bucket-id.ts";
 import { PackedBatch } from "../../shared/scan/packed-batch.ts";
 import type { ByteSource } from "./byte-source.ts";
-import { codecWith } from "./codings.ts";
+import { decoderWith } from "./codings.ts";
 import {
   BLOCK_HEADER_BYTES,
   type BlockHeader,
@@ -123,7 +123,7 @@ async function contentOf(payload: Buffer, header: BlockHeader): Promise<Buffer> 
   const { contentBytes } = header;
   let content: Buffer;
   try {
-    content = (await codecWith(header.coding)?.decompress(payload, contentBytes)) ?? payload;
+    content = (await decoderWith(header.coding)?.decompress(payload, contentBytes)) ?? payload;
   } catch (error) {
     throw corruptStream(messageOf(error));
   }

@@ -85,6 +85,6 @@ test("values that compress to almost nothing don't hold chunks back", async () =
     for (; batches < 200; batches++) yield { keys: [revisionKey(batches, 0)], values: [value] };
   }
   const leftAt = [0];
-  for await (const _ of writeBlocks({ scan }, new ChunkMemory(), "brotli")) leftAt.push(batches);
+  for await (const _ of writeBlocks({ scan }, new ChunkMemory(), "zstd")) leftAt.push(batches);
   expect(Math.max(...leftAt.slice(1).map((at, i) => at - leftAt[i]!))).toBeLessThanOrEqual(64);
 });

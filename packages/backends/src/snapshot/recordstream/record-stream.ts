@@ -14,7 +14,7 @@ export interface RecordStream {
  * The blocks of a view, made in its scanning thread where it has one.
  * @param coding one that the receiver reads; every member reads the default
  */
-export function recordStream(view: FastView, coding: Coding = "brotli"): RecordStream {
+export function recordStream(view: FastView, coding: Coding = "zstd"): RecordStream {
   const memory = new ChunkMemory();
   return { chunks: view.blocks?.(memory, coding) ?? writeBlocks(view, memory, coding), memory };
 }

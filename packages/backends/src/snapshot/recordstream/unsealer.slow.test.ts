@@ -55,7 +55,7 @@ test.each([
   ["sqlite", "leveldb"],
   ["leveldb", "lmdb"],
 ])("the frames of %s fill a store of %s", async (from, to) => {
-  const stream = await streamOf(`${from}?values=zstd`, "brotli+sealed");
+  const stream = await streamOf(`${from}?values=zstd`, "zstd+sealed");
   const engine: FastEngine = await loadEngine(`${to}?values=zstd`);
   const place = newPlace();
   const filling = await engine.openToFill!(place);
@@ -85,14 +85,14 @@ test.each([
 });
 
 test("plain values, and those for a member that has not asked, go in the usual blocks", async () => {
-  const usual = await streamOf("lmdb", "brotli");
-  expect(usual.equals(await streamOf("lmdb", "brotli+sealed"))).toBe(true);
-  expect(usual.equals(await streamOf("lmdb?values=zstd", "brotli"))).toBe(true);
+  const usual = await streamOf("lmdb", "zstd");
+  expect(usual.equals(await streamOf("lmdb", "zstd+sealed"))).toBe(true);
+  expect(usual.equals(await streamOf("lmdb?values=zstd", "zstd"))).toBe(true);
 });
 
 test("tiny frames of long values don't leave the stream silent", async () => {
   const ops = Array.from({ length: 40 }, (_, i) => put(i, Buffer.alloc(2 ** 20)));
-  const { length } = await streamOf("lmdb?values=zstd", "brotli+sealed", ops);
+  const { length } = await streamOf("lmdb?values=zstd", "zstd+sealed", ops);
   expect(Math.floor(length / 2 ** 20)).toBe(1);
 });
 

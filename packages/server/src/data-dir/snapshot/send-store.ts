@@ -17,7 +17,7 @@ export interface ArrivingStore {
 export interface SendStoreOptions {
   /** "files" only of a view that has them. */
   readonly form: ArrivingStore["form"];
-  /** How records are encoded. Default: the coding that every member reads. */
+  /** How records are encoded. Default: "zstd". */
   readonly coding?: Coding;
   readonly spool: SpoolLocation;
   readonly clock: Clock;

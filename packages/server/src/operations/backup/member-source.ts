@@ -182,8 +182,7 @@ export class MemberSource implements BackupSource {
     const held = { view, checkpoint: new Map(), close: () => view.close() };
     const spool = { fs, path: join(disk.dataDir.snapDirectory, `tmp-base${++this.#basesOpened}`) };
     const sending = { spool, clock, sizeBytes: this.storeBytes() };
-    // The archive uses Brotli, which 0.4.0 reads in every Node that it runs in.
-    const { chunks, memory } = sendStore(held, { ...sending, form: "records", coding: "brotli" });
+    const { chunks, memory } = sendStore(held, { ...sending, form: "records" });
     const requests = () => store.currentRevision + store.counters.ranges;
     const watched = endWith(chunks, async (failure) => this.#member.noticeCorruption(failure));
     return {

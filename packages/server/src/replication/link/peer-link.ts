@@ -178,7 +178,7 @@ export class PeerLink implements Peers {
     return this.#ask(id, (at) => peerClient.getCapacity({ ...at, kept: this.#kept }));
   }
 
-  /** See `PeerClient.getBackupStanding`; undefined also if the member does not respond. */
+  /** See `PeerClient.getBackupStanding`; undefined if the member does not respond. */
   backupStandingOf(id: MemberId) {
     const { peerClient } = this.#options.member;
     return this.#ask(id, (at) => peerClient.getBackupStanding({ ...at, kept: this.#kept }));

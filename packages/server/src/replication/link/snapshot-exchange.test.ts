@@ -79,7 +79,7 @@ async function leader({ hasFiles = false, mebibytes = 0 } = {}) {
     } as unknown as ReceivedStores,
     transport: {
       respondingSinceMs: () => undefined,
-      snapshotCoding: (id) => (id === 4n ? "zstd" : "brotli"),
+      snapshotCoding: (id) => (id === 4n ? "zstd" : "none"),
       snapshotForm: (id) => (["records", "database", "files"] as const)[Number(id) - 2]!,
       sendSnapshot: (message, content) => void sent.push({ message, content }),
     },
@@ -134,7 +134,7 @@ test("records go in the coding that their receiver reads", async () => {
     for await (const chunk of sent[0]!.content.chunks) codings.push(chunk[13]!);
     return codings[0];
   };
-  expect(await codingFor(2n)).toBe(1);
+  expect(await codingFor(2n)).toBe(0);
   expect(await codingFor(4n)).toBe(2);
 });
 

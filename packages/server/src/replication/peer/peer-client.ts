@@ -154,16 +154,11 @@ export class PeerClient {
     return typeof bytes === "number" && bytes > 0 ? bytes : Infinity;
   }
 
-  /**
-   * As `PeerHost.backupStanding`; "none" if the member makes no backup, as etcd doesn't.
-   * @returns undefined for Kvorum 0.5.0, which doesn't tell
-   */
+  /** As `PeerHost.backupStanding`; "none" if the member makes no backup, as etcd doesn't. */
   async getBackupStanding(target: Target) {
-    const get = (path: string) => this.#call(target, { path, method: "GET", headers: {} });
-    const response = await get("/members/backup");
-    // Only Kvorum has the repair's endpoint.
-    if (response.status === 404)
-      return (await get(REPAIR_PATH)).status === 404 ? "none" : undefined;
+    const request = { path: "/members/backup", method: "GET", headers: {} } as const;
+    const response = await this.#call(target, request);
+    if (response.status === 404) return "none";
     if (response.status !== 200) throw refused(response);
     const { url, mountPoint, hasArchive, isActive, term } = parseObject(response.body);
     if (typeof url !== "string") return "none";

@@ -229,7 +229,7 @@ export class PeerTransport {
 
   /** Like `snapshotForm`, for the compression of records. */
   snapshotCoding(id: MemberId): Coding {
-    return this.#peers.get(id)?.snapshotCoding ?? "brotli";
+    return this.#peers.get(id)?.snapshotCoding ?? "zstd";
   }
 
   /**

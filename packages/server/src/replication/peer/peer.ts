@@ -57,7 +57,7 @@ export class Peer {
   readonly receipts = new ProposalReceipts();
   /** What its last request said of the snapshots that it takes. */
   snapshotForm: SnapshotForm = "database";
-  snapshotCoding: Coding = "brotli";
+  snapshotCoding: Coding = "zstd";
   readonly #options: PeerOptions;
   readonly #picker: UrlPicker;
   readonly #abort = new AbortController();

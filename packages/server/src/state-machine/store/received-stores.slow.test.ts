@@ -251,7 +251,7 @@ describe("a leader's db file", () => {
 test("an engine that has not asked for compressed values stores them plain", async () => {
   const text = "text".repeat(100_000);
   leader = await (await loadEngine("lmdb?values=zstd")).open({ directory: join(path, "leader") });
-  const { chunks } = recordStream(await leaderAt(INDEX, text), "brotli+sealed");
+  const { chunks } = recordStream(await leaderAt(INDEX, text), "zstd+sealed");
   const stores = receiver();
   await stores.receive(INDEX, { form: "records", source: arriving(chunks) });
   const { backend } = stores.take(INDEX)!;

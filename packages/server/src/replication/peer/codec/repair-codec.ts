@@ -51,15 +51,9 @@ export interface DonorRefusal extends Donor {
   readonly reason: string;
 }
 
-/**
- * Kvorum 0.4.0 requires these fields, and doesn't use them. An earlier release would, and "other"
- * makes it refuse the donor.
- */
-const UNUSED_FIELDS = { fingerprints: [], history: "other" };
-
 /** Ids are written in hex, and a history in base64. */
 export function encodeRepairJson(value: RepairRequest | DonorResponse): Buffer {
-  const text = JSON.stringify({ ...value, ...UNUSED_FIELDS }, (name, each) => {
+  const text = JSON.stringify(value, (name, each) => {
     if (name === "applied" && each) return Buffer.from(encodeHistory(each)).toString("base64");
     return typeof each === "bigint" ? hexId(each) : each;
   });

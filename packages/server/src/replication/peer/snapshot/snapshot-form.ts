@@ -25,7 +25,6 @@ export interface TakenForms {
 
 /** etcd passes these over. */
 const RECORDS_HEADER = "X-Kvorum-Snapshot-Form";
-const CODING_HEADER = "X-Kvorum-Snapshot-Coding";
 const VALUES_HEADER = "X-Kvorum-Snapshot-Values";
 const FILES_HEADER = "X-Kvorum-Snapshot-Files";
 
@@ -33,7 +32,7 @@ const FILES_HEADER = "X-Kvorum-Snapshot-Files";
 export function formHeaders(forms: TakenForms): Record<string, string> {
   const { takesRecords, takesCompressed, fileForm } = forms;
   return {
-    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM, [CODING_HEADER]: "zstd" } : {}),
+    ...(takesRecords ? { [RECORDS_HEADER]: RECORD_STREAM_FORM } : {}),
     ...(takesCompressed ? { [VALUES_HEADER]: "zstd" } : {}),
     ...(fileForm === undefined ? {} : { [FILES_HEADER]: fileForm }),
   };
@@ -48,6 +47,5 @@ export function formFor(headers: IncomingHttpHeaders, { fileForm }: TakenForms):
 
 /** The quickest coding of records that the sender of a request reads. */
 export function codingFor(headers: IncomingHttpHeaders): Coding {
-  const codec = headers[CODING_HEADER.toLowerCase()] === "zstd" ? "zstd" : "brotli";
-  return headers[VALUES_HEADER.toLowerCase()] === "zstd" ? `${codec}+sealed` : codec;
+  return headers[VALUES_HEADER.toLowerCase()] === "zstd" ? "zstd+sealed" : "zstd";
 }

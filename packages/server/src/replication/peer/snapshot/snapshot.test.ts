@@ -217,7 +217,6 @@ describe("a snapshot as records", () => {
     one.transport.updatePeer(3n, [older.url]);
     older.transport.addPeer(1n, [one.url]);
     await expect.poll(() => one.transport.snapshotForm(3n)).toBe("database");
-    expect(one.transport.snapshotCoding(3n)).toBe("brotli");
   });
 
   it("may have compressed values for a member that asks for them", async () => {
