@@ -21,6 +21,7 @@ export { TimeHeap } from "./collections/time-heap.ts";
 export type { ClusterId, LeaseId, LogIndex, MainRevision, MemberId, Term } from "./flavor.ts";
 export { cleanUpAfter } from "./fs/clean-up-after.ts";
 export type { File, FileSystem } from "./fs/file-system.ts";
+export { movedText } from "./fs/held-directories.ts";
 export { FREE_STEP_BYTES, freeInSteps, removeInSteps } from "./fs/remove-in-steps.ts";
 export { syncNames, syncPath } from "./fs/sync-names.ts";
 export { writeGathered } from "./fs/write-gathered.ts";

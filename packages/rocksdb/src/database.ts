@@ -111,7 +111,9 @@ export function closeDatabase(
   directory: string,
   database: Database,
 ): void {
-  if (database.key.getLastError()?.writesDisabled) {
+  // Closing writes tables and removes files by their paths, which a mount may have given to another store.
+  const isReplaced = ![undefined, locations.get(database)!.lock].includes(lockIn(directory));
+  if (isReplaced || database.key.getLastError()?.writesDisabled) {
     failed.set(directory, database);
     return;
   }

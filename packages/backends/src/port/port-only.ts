@@ -1,3 +1,4 @@
+import { checkDirectory } from "./check-directory.ts";
 import { faultOfCapabilities } from "./engine-module.ts";
 import { type Backend, BackendError, type Engine, type View } from "./port.ts";
 
@@ -26,7 +27,7 @@ export function portOnly(engine: Engine): Engine {
     capabilities,
     ...(formatVersion !== undefined && { formatVersion }),
     ...(hasSettings && { configure: (settings) => portOnly(configure.call(engine, settings)) }),
-    open: async (options) => plainBackend(await engine.open(options), engine),
+    open: async (options) => plainBackend(await engine.open(options), engine, options.directory),
   };
 }
 
@@ -35,7 +36,7 @@ function isOwn(method: object): boolean {
   return Reflect.get(method, OWN) === method;
 }
 
-async function plainBackend(backend: Backend, engine: Engine): Promise<Backend> {
+async function plainBackend(backend: Backend, engine: Engine, directory: string): Promise<Backend> {
   // A module in JavaScript may declare them only once.
   const capabilities = backend.capabilities ?? engine.capabilities;
   const fault = faultOfCapabilities(capabilities);
@@ -46,13 +47,18 @@ async function plainBackend(backend: Backend, engine: Engine): Promise<Backend> 
       `the store of the engine "${engine.name}" is refused: ${fault}`,
     );
   }
+  const checked = async <Result>(work: () => Promise<Result>): Promise<Result> => {
+    checkDirectory(directory);
+    return work();
+  };
   return {
     capabilities,
     get: (bucket, key) => backend.get(bucket, key),
-    commit: (ops) => backend.commit(ops),
-    view: async () => plainView(await backend.view()),
+    commit: (ops) => checked(() => backend.commit(ops)),
+    view: async () => plainView(await checked(() => backend.view())),
     stat: () => backend.stat(),
-    defragment: (onProgress, maySkipPauses) => backend.defragment(onProgress, maySkipPauses),
+    defragment: (onProgress, maySkipPauses) =>
+      checked(() => backend.defragment(onProgress, maySkipPauses)),
     close: () => backend.close(),
   };
 }

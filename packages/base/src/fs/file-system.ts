@@ -78,4 +78,13 @@ export interface FileSystem {
   reserveSpace?(path: string, sizeBytes: number): Promise<boolean>;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
+  /**
+   * Until the result is disposed, no file within the directory is opened, created, renamed or
+   * removed once `path` leads elsewhere, as after a mount: such a call fails with "EMOVED". The hold
+   * also ends when the directory is removed or renamed through this file system. A directory that
+   * does not exist is not held.
+   */
+  holdDirectory(path: string): Disposable;
+  /** @throws Error "EMOVED" if a held directory around `path` is no longer at its path */
+  checkHeld(path: string): void;
 }

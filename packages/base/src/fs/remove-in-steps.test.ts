@@ -45,6 +45,8 @@ function recorded(fs: FileSystem, events: (string | number)[]): FileSystem {
     makeDirectory: (path) => fs.makeDirectory(path),
     rename: (from, to) => fs.rename(from, to),
     stat: (path) => fs.stat(path),
+    holdDirectory: (path) => fs.holdDirectory(path),
+    checkHeld: (path) => fs.checkHeld(path),
     remove: (path) => {
       events.push("remove");
       return fs.remove(path);

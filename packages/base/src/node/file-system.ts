@@ -1,7 +1,8 @@
-import { closeSync, constants, fsyncSync, openSync, writeFileSync } from "node:fs";
+import { closeSync, constants, existsSync, fsyncSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../fs/file-system.ts";
 import { freeBytesAt } from "./free-bytes.ts";
+import { heldDirectories, pinDirectory } from "./held-directories.ts";
 import {
   type FileHandle,
   link,
@@ -146,6 +147,7 @@ export const nodeFileSystem: FileSystem = {
     }
   },
   writeFileSync(path, bytes) {
+    heldDirectories.check(path);
     try {
       writeFileSync(path, bytes, { mode: OWNER_ONLY_FILE, flush: true });
     } finally {
@@ -204,6 +206,9 @@ export const nodeFileSystem: FileSystem = {
       await handle.close();
     }
   },
+  holdDirectory: (path) =>
+    existsSync(path) ? heldDirectories.hold(path, pinDirectory(path)) : new DisposableStack(),
+  checkHeld: (path) => heldDirectories.check(path),
 };
 
 /**

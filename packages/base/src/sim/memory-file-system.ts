@@ -1,5 +1,6 @@
 import type { Clock } from "../clock.ts";
 import type { File, FileStat, FileSystem, OpenMode } from "../fs/file-system.ts";
+import { HeldDirectories } from "../fs/held-directories.ts";
 import { createPrng, type Prng } from "../prng.ts";
 import { type FileHost, type FileOperation, MemoryFile } from "./memory-file.ts";
 import { MemoryFileNode, type PowerLoss } from "./memory-file-node.ts";
@@ -67,6 +68,7 @@ interface MutableFault {
 export class MemoryFileSystem implements FileSystem {
   readonly #options: MemoryFileSystemOptions;
   readonly #prng: Prng;
+  readonly #held = new HeldDirectories();
   #live = new MemoryDirectoryNode();
   /** The names on the platter: each directory's children as of its last sync. */
   #durableNames = new Map<MemoryDirectoryNode, Map<string, NameChange["node"]>>();
@@ -127,6 +129,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async open(path: string, mode: OpenMode): Promise<File> {
     this.#enter("open", path);
+    this.#held.check(path);
     const isDurable = mode.endsWith("-durable");
     let node: MemoryFileNode;
     if (mode.startsWith("create")) {
@@ -141,6 +144,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async readFile(path: string): Promise<Buffer> {
     this.#enter("read", path);
+    this.#held.check(path);
     const node = fileAt(this.#live, path, "read");
     const bytes = Buffer.alloc(node.sizeBytes);
     node.read(bytes, 0);
@@ -149,6 +153,7 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   async writeFile(path: string, bytes: Uint8Array): Promise<void> {
+    this.#held.check(path);
     const found = findNode(this.#live, path);
     if (found instanceof MemoryDirectoryNode) throw systemError("EISDIR", "open", path);
     const begin = () => {
@@ -176,6 +181,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async makeDirectory(path: string): Promise<void> {
     this.#enter("makeDirectory", path);
+    this.#held.check(path);
     let directory = this.#live;
     for (const name of pathParts(path)) {
       let child = directory.children.get(name);
@@ -192,6 +198,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async rename(from: string, to: string): Promise<void> {
     this.#enter("rename", from);
+    for (const path of [from, to]) this.#held.vacate(path);
     const node = findNode(this.#live, from);
     if (node === undefined) throw systemError("ENOENT", "rename", from);
     const source = parentOf(this.#live, from, "rename");
@@ -212,6 +219,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async link(existing: string, added: string): Promise<void> {
     this.#enter("rename", existing);
+    for (const path of [existing, added]) this.#held.check(path);
     const node = fileAt(this.#live, existing, "link");
     if (findNode(this.#live, added)) throw systemError("EEXIST", "link", added);
     this.#changeNames([{ ...parentOf(this.#live, added, "link"), node }]);
@@ -220,6 +228,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async remove(path: string, options?: { readonly recursive: boolean }): Promise<void> {
     this.#enter("remove", path);
+    this.#held.vacate(path);
     const { directory, name } = parentOf(this.#live, path, "rm");
     const node = directory.children.get(name);
     if (node === undefined) throw systemError("ENOENT", "rm", path);
@@ -266,6 +275,30 @@ export class MemoryFileSystem implements FileSystem {
       for (const changes of synced) this.#commitNames(changes);
       this.#unsyncedNames = this.#unsyncedNames.filter((changes) => !synced.has(changes));
     });
+  }
+
+  holdDirectory(path: string): Disposable {
+    const node = findNode(this.#live, path);
+    if (node === undefined) return new DisposableStack();
+    const isAtItsPath = () => findNode(this.#live, path) === node;
+    return this.#held.hold(path, { isAtItsPath, close() {} });
+  }
+
+  checkHeld(path: string): void {
+    this.#held.check(path);
+  }
+
+  /**
+   * Simulates a mount: the directory at `source` appears at `path`, and the one that it hides is
+   * found at `source`. A second call undoes that.
+   */
+  mount({ path, source }: Readonly<Record<"path" | "source", string>>): void {
+    const changes = [
+      { ...parentOf(this.#live, path, "mount"), node: directoryAt(this.#live, source, "mount") },
+      { ...parentOf(this.#live, source, "mount"), node: directoryAt(this.#live, path, "mount") },
+    ];
+    this.#changeNames(changes);
+    this.#commitNames(this.#unsyncedNames.pop()!);
   }
 
   readonly #host: FileHost = {

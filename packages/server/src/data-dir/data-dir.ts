@@ -1,6 +1,12 @@
 // Step 1 of the start (ARCHITECTURE.md): locks the data directory, and reads engine.json.
 import { dirname, join, normalize } from "node:path";
-import { BackendError, type DirectoryLock, type Engine, lockDirectory } from "@kvorum/backends";
+import {
+  BackendError,
+  type DirectoryLock,
+  type Engine,
+  isEngineName,
+  lockDirectory,
+} from "@kvorum/backends";
 import { type FileSystem, syncNames } from "@kvorum/base";
 import { acceptCommand } from "./accept-command.ts";
 import {
@@ -11,6 +17,7 @@ import {
   pathWithin,
 } from "./data-dir-paths.ts";
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.ts";
+import { displacedOf } from "./removal-watch.ts";
 import { fromSystemError, StorageError } from "./storage-error.ts";
 import {
   type EngineFile,
@@ -34,6 +41,8 @@ export interface DataDir extends DataDirPaths, AsyncDisposable {
    * --wal-dir at it. Creates the log's directory if needed. @throws what `lock` throws
    */
   lockLog(): Promise<void>;
+  /** The error if the path of the directory, its WAL or its store now leads elsewhere. */
+  displaced(): StorageError | undefined;
   /** Unlocks the directory for other processes; idempotent. */
   release(): Promise<void>;
 }
@@ -55,13 +64,14 @@ export interface OpenDataDirOptions {
   readonly lock?: (directory: string) => Promise<DirectoryLock>;
 }
 
-/** What an advice names where no engine was chosen. */
+/** The engine that an error suggests if none was chosen. */
 const DEFAULT_ENGINE = "lmdb";
 
 /**
  * Opens the data directory for this process. Creates missing directories (0700), checks that the
  * data belongs to `engine`, and holds the lock until `release`. It doesn't create the WAL, whose
- * presence means that the member has started before.
+ * presence means that the member has started before. Until then `fs` holds the directories, so no
+ * file of a volume that is mounted over them is touched.
  * @throws StorageError "WRONG_ENGINE" | "FOREIGN_DATA" | "EXISTS" | "CORRUPT" | "INVALID", by which
  *   no data were changed; "NO_SPACE" | "IO". What `lock` throws when another process holds the
  *   directory.
@@ -77,20 +87,29 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
     throw fromSystemError(cause, "prepare the data directory", dataDir);
   }
   const held = [await lock(paths.memberDirectory)];
+  const directories = new DisposableStack();
   const release = async (): Promise<void> => {
+    directories.dispose();
     for (const each of held.toReversed()) await each.release();
   };
   try {
+    directories.use(fs.holdDirectory(paths.memberDirectory));
     if (!options.finishesSalvage) await refuseUnfinishedSalvage(fs, paths);
     const { isRestart, directory, ...stored } = await prepare(paths, options);
+    const engineDirectory = join(paths.memberDirectory, directory);
+    // The store may be a volume of its own. Somebody else's engine may swap its directory itself.
+    if (isEngineName(engine)) directories.use(fs.holdDirectory(engineDirectory));
     return {
       ...paths,
-      engineDirectory: join(paths.memberDirectory, directory),
+      engineDirectory,
       hasWal: isRestart,
       storedEngine: stored,
       async lockLog() {
         held.push(await lock(paths.walDirectory).catch(ofLog(paths.walDirectory)));
+        directories.use(fs.holdDirectory(paths.walDirectory));
       },
+      displaced: () =>
+        displacedOf(fs, [paths.memberDirectory, paths.walDirectory, engineDirectory]),
       release,
       [Symbol.asyncDispose]: release,
     };

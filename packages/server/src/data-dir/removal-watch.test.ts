@@ -13,6 +13,7 @@ async function watched() {
     fs,
     clock,
     logger: recordingLogger(),
+    memberDirectory: "/m",
     walDirectory: "/m/wal",
     engineDirectory: () => engine.directory,
     onFault: (error) => void faults.push(String(error)),

@@ -1,5 +1,11 @@
-import { REPLACE_MEMBER } from "@kvorum/backends";
-import { type Clock, type FileSystem, rethrowInvariant, type Timer } from "@kvorum/base";
+import {
+  type Clock,
+  type FileSystem,
+  messageOf,
+  movedText,
+  rethrowInvariant,
+  type Timer,
+} from "@kvorum/base";
 import type { Logger } from "../shared/observe/logger.ts";
 import { StorageError } from "./storage-error.ts";
 import { hasWal } from "./wal/read-wal.ts";
@@ -8,6 +14,7 @@ export interface RemovalWatchOptions {
   readonly fs: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly memberDirectory: string;
   readonly walDirectory: string;
   /** A leader's snapshot changes it; undefined for an engine that forgets. */
   readonly engineDirectory: () => string | undefined;
@@ -17,14 +24,17 @@ export interface RemovalWatchOptions {
 
 /** etcd notices when it purges its files, within 30 s. */
 const LOOK_MS = 5_000;
+/** Checking the held directories takes some microseconds. */
+const CHECK_MS = 500;
 
 /**
- * Notices that the WAL or the engine's directory was removed or moved while the member runs. Its
- * open files still take writes and syncs, so it would go on acknowledging what no start will find.
+ * Notices that the WAL or the engine's directory was removed, moved or hidden by a mount while the
+ * member runs. Its open files still take writes and syncs, so it would go on acknowledging what no
+ * start will find.
  */
 export class RemovalWatch {
   readonly #options: RemovalWatchOptions;
-  readonly #timer: Timer;
+  readonly #timers: readonly Timer[];
   /** At the last look. */
   #missed: string | undefined;
   #isLooking = false;
@@ -32,12 +42,26 @@ export class RemovalWatch {
 
   constructor(options: RemovalWatchOptions) {
     this.#options = options;
-    this.#timer = options.clock.every(LOOK_MS, () => void this.#look());
+    this.#timers = [
+      options.clock.every(LOOK_MS, () => void this.#look()),
+      options.clock.every(CHECK_MS, () => this.#check()),
+    ];
   }
 
   stop(): void {
     this.#isStopped = true;
-    this.#timer.clear();
+    for (const timer of this.#timers) timer.clear();
+  }
+
+  #check(): void {
+    const { fs, memberDirectory, walDirectory, engineDirectory } = this.#options;
+    const error = displacedOf(fs, [memberDirectory, walDirectory, engineDirectory()]);
+    if (error !== undefined) this.#fail(error);
+  }
+
+  #fail(error: StorageError): void {
+    this.stop();
+    this.#options.onFault(error);
   }
 
   async #look(): Promise<void> {
@@ -54,11 +78,7 @@ export class RemovalWatch {
     const isGone = path !== undefined && path === this.#missed;
     this.#missed = path;
     if (!isGone || this.#isStopped) return;
-    this.stop();
-    const message =
-      `${path} was removed or moved while this member ran, so what it writes would be lost. Put it ` +
-      `back and start again; else ${REPLACE_MEMBER}`;
-    this.#options.onFault(new StorageError("NOT_FOUND", message, { path }));
+    this.#fail(new StorageError("NOT_FOUND", movedText(path), { path }));
   }
 
   async #missing(): Promise<string | undefined> {
@@ -69,4 +89,19 @@ export class RemovalWatch {
       ? directory
       : undefined;
   }
+}
+
+/** The error for the first of these directories that `fs` holds, but no longer finds at its path. */
+export function displacedOf(
+  fs: FileSystem,
+  paths: readonly (string | undefined)[],
+): StorageError | undefined {
+  for (const path of paths) {
+    try {
+      if (path !== undefined) fs.checkHeld(path);
+    } catch (cause) {
+      return new StorageError("NOT_FOUND", messageOf(cause), { path, cause });
+    }
+  }
+  return undefined;
 }

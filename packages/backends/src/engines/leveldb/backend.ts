@@ -307,9 +307,15 @@ export class LeveldbBackend implements FastBackend {
   #thread(unverified?: LinkedTables): StoreThread {
     if (this.#startedThread !== undefined) return this.#startedThread;
     const directory = this.#directory;
+    const { location } = this.#store;
     const thread = new EngineThread({
       script: new URL("./thread/worker.ts", import.meta.url),
-      workerData: { directory, values: this.#values, unverified } satisfies StoreThreadData,
+      workerData: {
+        directory,
+        location,
+        values: this.#values,
+        unverified,
+      } satisfies StoreThreadData,
       file: directory,
       warn: this.#warn,
     });

@@ -1,5 +1,6 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
+import { heldDirectories, pinDirectory } from "@kvorum/base/node";
 import { ClassicLevel } from "classic-level";
 import { LEVELDB_TABLE_BYTES } from "./limits.ts";
 import { type LeveldbSettings, settingsOf } from "./settings.ts";
@@ -7,8 +8,11 @@ import { type LeveldbSettings, settingsOf } from "./settings.ts";
 export type LeveldbStore = ClassicLevel<Buffer, Buffer>;
 
 /**
- * Opens the store. Further calls from any thread of this process share the first call's instance
- * and settings.
+ * Opens the store. A call with its `location`, from any thread of this process, shares the instance
+ * and its settings.
+ *
+ * LevelDB's own thread creates tables by their paths, and removes every table that it doesn't know.
+ * So in a member's directory it gets a path that a later mount can't lead to another store.
  *
  * LevelDB rewrites the contents of its logs and manifest, and syncs the new files before it removes
  * the old. A table enters the manifest only after it is synced. So nothing depends on pages that a
@@ -16,7 +20,22 @@ export type LeveldbStore = ClassicLevel<Buffer, Buffer>;
  */
 export async function openStore(
   directory: string,
-  { block, cache, writeBuffer, compression }: LeveldbSettings = settingsOf({}),
+  settings: LeveldbSettings = settingsOf({}),
+): Promise<LeveldbStore> {
+  const pinned = heldDirectories.has(directory) ? pinDirectory(directory) : undefined;
+  try {
+    const store = await openAt(pinned?.lastingPath() ?? directory, settings);
+    store.once("closed", () => pinned?.close());
+    return store;
+  } catch (error) {
+    pinned?.close();
+    throw error;
+  }
+}
+
+async function openAt(
+  directory: string,
+  { block, cache, writeBuffer, compression }: LeveldbSettings,
 ): Promise<LeveldbStore> {
   const store: LeveldbStore = new ClassicLevel<Buffer, Buffer>(directory, {
     keyEncoding: "buffer",

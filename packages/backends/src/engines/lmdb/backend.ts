@@ -1,3 +1,4 @@
+import { checkDirectory } from "../../port/check-directory.ts";
 import type { CommitInParts, FastBackend } from "../../port/fast-paths.ts";
 import type {
   BackendStat,
@@ -262,6 +263,8 @@ export class LmdbBackend implements FastBackend {
       }
       const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
       this.#startedCommits ??= await awaitCommits(data, this.#warn);
+      // A thread that has just started has opened the file by its path.
+      checkDirectory(this.#directory);
       this.#idleCommits.used();
       return use(this.#startedCommits);
     });

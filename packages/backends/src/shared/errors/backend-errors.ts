@@ -58,7 +58,9 @@ function describe(
   { file, error }: { readonly file: string; readonly error: unknown },
 ): BackendError {
   const [what, remedy] = explainLongPath(reason, file) ?? [MEANINGS[code], remedyOf(code, reason)];
-  const text = `${file}: ${what}: ${messageOf(reason)}${whereThrown(reason)}`;
+  // LevelDB knows its directory by a descriptor; see its open-store.ts.
+  const message = messageOf(reason).replaceAll(/\/proc\/self\/fd\/\d+/g, () => file);
+  const text = `${file}: ${what}: ${message}${whereThrown(reason)}`;
   return new BackendError(code, text, { cause: error, remedy });
 }
 

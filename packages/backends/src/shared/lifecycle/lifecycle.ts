@@ -1,5 +1,6 @@
 import { Semaphore } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { checkDirectory } from "../../port/check-directory.ts";
 import type { BackendError, View } from "../../port/port.ts";
 import { toBackendError } from "../errors/backend-errors.ts";
 import { VIEWS_MAX } from "../limits.ts";
@@ -114,12 +115,14 @@ export class Lifecycle {
 
   async #checked<Result>(work: () => Promise<Result>): Promise<Result> {
     this.health.check();
+    checkDirectory(this.#path);
     return work();
   }
 
   async #write(work: () => Promise<void>): Promise<void> {
     this.health.check();
     try {
+      checkDirectory(this.#path);
       await work();
     } catch (error) {
       const { toError = toBackendError } = this.#options;

@@ -5,6 +5,7 @@ import promises from "node:fs/promises";
 import { promisify } from "node:util";
 import type { BrotliOptions, ZlibOptions, ZstdOptions } from "node:zlib";
 import { asBuffer } from "../../bytes.ts";
+import { heldDirectories } from "../held-directories.ts";
 import { loadFallocate } from "../native-calls.ts";
 import type { IoThreads } from "./io-threads.ts";
 import type { Call } from "./protocol.ts";
@@ -51,6 +52,7 @@ export async function open(
   flags: string | number,
   mode?: number,
 ): Promise<FileHandle> {
+  heldDirectories.check(path);
   const owner = threads;
   if (owner === undefined) return promises.open(path, flags, mode);
   return new ThreadFile(owner, await inThread("node:fs", "open", [path, flags, mode]));
@@ -61,17 +63,27 @@ export const lstat = (path: string): Promise<Stats> => fsCall("lstat", path).the
 export const statfs = (path: string): Promise<StatsFs> => fsCall("statfs", path);
 export const readdir = (path: string): Promise<string[]> => fsCall("readdir", path);
 export const readFile = (path: string): Promise<Buffer> =>
-  fsCall<Uint8Array>("readFile", path).then(asBuffer);
+  heldCall<Uint8Array>([path], "readFile", path).then(asBuffer);
 export const writeFile = (path: string, bytes: Uint8Array): Promise<void> =>
-  fsCall("writeFile", path, bytes);
+  heldCall([path], "writeFile", path, bytes);
 export const mkdir = (path: string, options: MakeDirectoryOptions): Promise<string | undefined> =>
-  fsCall("mkdir", path, options);
-export const rm = (path: string, options: RmOptions): Promise<void> => fsCall("rm", path, options);
-export const rename = (from: string, to: string): Promise<void> => fsCall("rename", from, to);
-export const link = (from: string, to: string): Promise<void> => fsCall("link", from, to);
-export const symlink = (target: string, to: string): Promise<void> => fsCall("symlink", target, to);
+  heldCall([path], "mkdir", path, options);
+export const link = (from: string, to: string): Promise<void> =>
+  heldCall([from, to], "link", from, to);
+export const symlink = (target: string, to: string): Promise<void> =>
+  heldCall([to], "symlink", target, to);
 export const realpath = (path: string): Promise<string> =>
   threads === undefined ? promises.realpath(path) : inThread("own", "realpath", [path]);
+
+export async function rm(path: string, options: RmOptions): Promise<void> {
+  heldDirectories.vacate(path);
+  return fsCall("rm", path, options);
+}
+
+export async function rename(from: string, to: string): Promise<void> {
+  for (const path of [from, to]) heldDirectories.vacate(path);
+  return fsCall("rename", from, to);
+}
 
 /** Allocates a file's first `sizeBytes` on the disk. Resolves to false if the system can't. */
 export async function fallocate({ fd }: FileHandle, sizeBytes: number): Promise<boolean> {
@@ -93,6 +105,16 @@ export function zlibCall(
     input,
     options,
   );
+}
+
+/** Makes the call only if these paths still lead into the directories that are held. */
+async function heldCall<Result>(
+  paths: string[],
+  name: string,
+  ...args: unknown[]
+): Promise<Result> {
+  for (const path of paths) heldDirectories.check(path);
+  return fsCall(name, ...args);
 }
 
 function fsCall<Result>(name: string, ...args: unknown[]): Promise<Result> {

@@ -275,9 +275,8 @@ export class Member {
 
   async #begin(): Promise<void> {
     const { options, disk, opened } = this.#parts;
-    const { walDirectory } = disk.dataDir;
     const engineDirectory = () => opened.engineDirectory;
-    this.#removalWatch = new RemovalWatch({ ...options, walDirectory, engineDirectory });
+    this.#removalWatch = new RemovalWatch({ ...options, ...disk.dataDir, engineDirectory });
     this.#peers.connect(this.#parts.joinNote?.others ?? disk.remotes);
     this.#peers.membersChanged(this.cluster.members());
     this.consensus.start();

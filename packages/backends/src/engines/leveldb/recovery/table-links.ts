@@ -1,6 +1,7 @@
 import { linkSync } from "node:fs";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { mkdtemp, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { rm } from "@kvorum/base/node";
 import { fileNumber } from "../format/manifest.ts";
 import { readLiveFiles } from "../format/read-live-files.ts";
 import { tableName } from "../format/table-files.ts";

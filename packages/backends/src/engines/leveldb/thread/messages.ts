@@ -6,6 +6,8 @@ import type { LinkedTables } from "../recovery/table-links.ts";
 /** What the thread is started with. */
 export interface StoreThreadData {
   readonly directory: string;
+  /** The path under which the library has opened the store. */
+  readonly location: string;
   readonly values: ValueEncoding;
   /** The tables whose large part remains to be verified, if any. */
   readonly unverified: LinkedTables | undefined;

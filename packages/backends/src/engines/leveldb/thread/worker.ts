@@ -31,10 +31,10 @@ import { StoreView, type TableVerification } from "./store-view.ts";
  */
 const port = parentPort;
 assert(port !== null, "this script runs in a worker thread");
-const { directory, values, unverified } = workerData as StoreThreadData;
+const { directory, location, values, unverified } = workerData as StoreThreadData;
 // Load it now: a commit must not fail for lack of a file descriptor.
 if (values === "zstd") loadZstd();
-const store = await openStore(directory);
+const store = await openStore(location);
 const manifest = Manifest.open(directory);
 assert(manifest !== undefined, "an open store has a manifest");
 /** Each commit changes the last key, too; `defragment` says why. */

@@ -1,0 +1,41 @@
+import { type BigIntStats, closeSync, constants, fstatSync, openSync, statSync } from "node:fs";
+import { HeldDirectories, type PinnedDirectory } from "../fs/held-directories.ts";
+import { systemCode } from "../system-code.ts";
+
+/** The directories that this thread holds. Every call in io/blocking-calls.ts respects them. */
+export const heldDirectories = new HeldDirectories();
+
+export interface OpenDirectory extends PinnedDirectory {
+  /**
+   * A path that leads to this directory until `close`, whatever is mounted later. Undefined where
+   * the system has no such paths, as on macOS. Source: proc_pid_fd(5).
+   */
+  lastingPath(): string | undefined;
+}
+
+/**
+ * Keeps a directory open. That keeps its inode number from being reused, and from changing, as it
+ * may on an overlay or FUSE file system.
+ * @throws Node's error
+ */
+export function pinDirectory(path: string): OpenDirectory {
+  const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
+  /** Undefined if that is unknown, as after an IO error. */
+  const isAt = (candidate: string): boolean | undefined => {
+    try {
+      return isSame(statSync(candidate, { bigint: true }), fstatSync(descriptor, { bigint: true }));
+    } catch (error) {
+      return ["ENOENT", "ENOTDIR"].includes(systemCode(error) ?? "") ? false : undefined;
+    }
+  };
+  const lasting = `/proc/self/fd/${descriptor}`;
+  return {
+    isAtItsPath: () => isAt(path) ?? true,
+    lastingPath: () => (isAt(`${lasting}/.`) ? lasting : undefined),
+    close: () => closeSync(descriptor),
+  };
+}
+
+function isSame(left: BigIntStats, right: BigIntStats): boolean {
+  return left.dev === right.dev && left.ino === right.ino;
+}
