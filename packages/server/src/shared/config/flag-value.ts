@@ -8,6 +8,7 @@ import {
 } from "@kvorum/base";
 import { type FeatureGates, parseFeatureGates, withDefaultGates } from "./feature-gates.ts";
 import { type Flag, type FlagName, type FlagType, flagNamed, flags } from "./flags.ts";
+import { splitJoinList } from "./join-list.ts";
 import { type ListenUrl, parseListenUrls } from "./listen-url.ts";
 
 /** A duration is in nanoseconds, exactly as in Go; `FlagValues.durationMs` converts. */
@@ -95,9 +96,9 @@ function parseUrls(flag: Flag, text: string): FlagValueResult {
   // etcd keeps the default when the value is empty, although the flag then counts as given.
   const effective = text === "" ? flag.default : text;
   if (effective === "") return ok([]);
-  if (flag.name === "join" && /^[^:/]*=/.test(text))
-    return fail("--join takes URLs without names: leave out each NAME=");
-  const parsed = parseListenUrls(effective.split(","));
+  const list = flag.name === "join" ? splitJoinList(effective) : undefined;
+  if (list?.kind === "error") return list;
+  const parsed = parseListenUrls(list?.value ?? effective.split(","));
   if (parsed.kind === "error") return fail(parsed.message);
   const unique = new Map(parsed.value.map((url) => [url.href, url]));
   return ok([...unique.values()]);

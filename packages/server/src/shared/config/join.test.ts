@@ -22,6 +22,10 @@ function clusteringOf(...args: Parameters<typeof parse>) {
 describe("--join", () => {
   test.for<Parameters<typeof parse>>([
     [["--join", `${B}, ${A},${B}`]],
+    [["--join", B, "--join", A, "--join", ""]],
+    [["--join", `${B},${A},`]],
+    [["--join", ` ${B} ${A}\n`]],
+    [["--join", `${B}/,${A}/`]],
     [[], { env: { KVORUM_JOIN: `${B},${A}` } }],
     [["--config-file", "f"], { file: `join: ${B},${A}` }],
     [["--config-file", "f"], { file: `join:\n  - ${B}\n  - ${A}` }],
@@ -46,10 +50,36 @@ describe("--join", () => {
   test.for<[string[], string]>([
     [["--join", "http://0.0.0.0:2380"], "--join has http://0.0.0.0:2380"],
     [["--join", `a=${A}`], "--join takes URLs without names"],
+    [["--join", `${B} a=${A}`], "--join takes URLs without names"],
+    [["--join", "10.0.0.1:2380"], "write http://10.0.0.1:2380"],
+    [["--join", " , "], "the list names no URL"],
     [["--join", A, "--listen-peer-urls", "http://127.0.0.1:0"], "give it in --listen-peer-urls"],
     [["--join", A, "--config-file", "f"], "--join would have no effect"],
   ])("refuses %j", ([argv, text]) => {
     expect(JSON.stringify(parse(argv, { file: "name: a" }))).toContain(text);
+  });
+
+  const inFile = (file: string): Parameters<typeof parse> => [["--config-file", "f"], { file }];
+
+  test.for<Parameters<typeof parse>>([
+    [[], { env: { KVORUM_JION: A } }],
+    [[], { env: { KVORUM_JOIN_URLS: `${A},${B}` } }],
+    [[], { env: { ETCD_RETRY_JOIN: "10.0.0.1:2380" } }],
+    [["--join", A], { env: { KVORUM_INITIAL_CLUSTER_STATE: "existing" } }],
+    [["--join", A], { env: { ETCD_INITAL_CLUSTER_TOKEN: "ours" } }],
+    inFile(`join-urls: [${A}]`),
+    inFile(`cluster:\n  jion: ${A}`),
+    inFile(`join: ${A}\njoin: ${B}`),
+  ])("an empty member is refused if it would not read what it was told: %j", (args) => {
+    expect(JSON.stringify(parse(...args))).toContain("would have no effect");
+  });
+
+  test.for<Parameters<typeof parse>>([
+    [[], { env: { ETCD_JOIN_CLUSTER: "true", ETCD_JSON: A } }],
+    [["--join", `${A},${B}`], { env: { KVORUM_JOIN_URLS: A } }],
+    inFile(`join: ${A}\njoin: ${A},${B}`),
+  ])("a setting that is not read is harmless if nothing is lost: %j", (args) => {
+    expect(parse(...args).kind).toBe("run");
   });
 
   test("of an embedded member needs a peer URL that others can call", () => {

@@ -1,11 +1,11 @@
-// Settings of encryption, authentication, backup and the data directory that are written where they
-// are not read.
+// Settings of encryption, authentication, backup, joining and the data directory that are written
+// where they are not read.
 import { resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { editsBetween, lettersOf, namesProtection } from "@kvorum/base";
 import { dataDirOf, FlagValues, parseFlagValue } from "../flag-value.ts";
 import { type Flag, type FlagName, flagNamed, flags } from "../flags.ts";
-import { type ListenUrl, usesTls } from "../listen-url.ts";
+import { hrefsOf, type ListenUrl, usesTls } from "../listen-url.ts";
 import { type Environment, environmentNames } from "./environment.ts";
 import type { UnreadValue } from "./unread-values.ts";
 
@@ -114,6 +114,8 @@ function isProtection({ name, section, yaml }: Known): boolean {
 function isTextLost(flag: Known, text: string, inForce: InForce): boolean {
   const parsed = parseFlagValue(flag, text);
   if (parsed.kind === "ok") return isLost(flag, parsed.value, inForce);
+  // Addresses without a scheme are a list of peers all the same.
+  if (flag.name === "join") return /\S:\d/.test(text) && mayFoundAlone(inForce);
   return isProtection(flag) && !isIdle(flag, inForce.values);
 }
 
@@ -130,9 +132,15 @@ function isLost(flag: Known, asked: unknown, inForce: InForce): boolean {
       return isDataLost(String(asked), inForce, { isFirstStartLost: !values.differs(name) });
     case "name":
       return isDataLost(`${asked}.etcd`, inForce, { isFirstStartLost: false });
-    case "join":
-      // The member would found a cluster of its own.
-      return !values.differs(name) && !inForce.hasMember(dataDirOf(values));
+    case "join": {
+      const listed = hrefsOf(values.urls(name));
+      if (listed.length === 0) return mayFoundAlone(inForce);
+      const urls = hrefsOf(asked as readonly ListenUrl[]);
+      return urls.some((url) => !listed.includes(url)) && isEmpty(inForce);
+    }
+    case "initial-cluster-state":
+    case "initial-cluster-token":
+      return values.differs("join") && isEmpty(inForce);
     case "auth-token-ttl":
       return Number(asked) < values.number(name);
     case "bcrypt-cost":
@@ -140,6 +148,16 @@ function isLost(flag: Known, asked: unknown, inForce: InForce): boolean {
     default:
       return isProtection(flag) && !isIdle(flag, values);
   }
+}
+
+function isEmpty({ values, hasMember }: InForce): boolean {
+  return !hasMember(dataDirOf(values));
+}
+
+/** Whether the member would found a cluster without asking anybody for an existing one. */
+function mayFoundAlone(inForce: InForce): boolean {
+  const { values } = inForce;
+  return !values.differs("join") && !values.differs("initial-cluster-state") && isEmpty(inForce);
 }
 
 /** Whether the flag would change nothing, even if it were read. */
@@ -188,13 +206,16 @@ const OTHER_NAMES: ReadonlyMap<string, FlagName> = new Map([
   ["backupkey", "backup-key-file"],
 ]);
 
+/** These keep an empty member from founding or joining the wrong cluster. */
+const JOINING: readonly FlagName[] = ["join", "initial-cluster-state", "initial-cluster-token"];
+
 /** From this length on, a name may have two typos instead of one. */
 const LONG_NAME_LETTERS = 12;
 
 /**
  * The flag with the first of these names, in any case and with any separators, or else the
- * protection whose name is a typo away. A shared word is not enough: scripts have their own
- * variables, such as ETCD_BACKUP_DIR.
+ * protection whose name is a typo away. A shared word is not enough, since scripts have their own
+ * variables, such as ETCD_BACKUP_DIR. "join" is the exception: only a list of peers counts for it.
  */
 function meantFlag(...names: string[]): Known | undefined {
   for (const edits of [0, 1, 2]) {
@@ -202,10 +223,13 @@ function meantFlag(...names: string[]): Known | undefined {
       if (edits === 2 && letters.length < LONG_NAME_LETTERS) continue;
       const other = OTHER_NAMES.get(letters);
       if (other !== undefined) return flagNamed(other);
-      const candidates = edits === 0 ? flags : flags.filter(isProtection);
+      const candidates =
+        edits === 0
+          ? flags
+          : flags.filter((flag) => isProtection(flag) || JOINING.includes(flag.name));
       const found = candidates.find(({ name }) => editsBetween(letters, lettersOf(name)) === edits);
       if (found !== undefined) return found;
     }
   }
-  return undefined;
+  return names.some((name) => /join/i.test(name)) ? flagNamed("join") : undefined;
 }

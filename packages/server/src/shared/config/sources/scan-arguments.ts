@@ -23,8 +23,8 @@ const usageError = (message: string) => ({ kind: "usage-error", message }) as co
  */
 export function scanArguments(argv: readonly string[]): ScanResult {
   const values = new FlagValues();
-  /** Every --feature-gates counts when the flag is repeated, unlike other flags. */
-  const gates: string[] = [];
+  /** The values of --feature-gates and --join add up when the flag is repeated, unlike others. */
+  const lists = new Map<string, string>();
   const legacy = new Map<string, LegacySetting>();
   let at = 0;
   while (at < argv.length) {
@@ -47,9 +47,9 @@ export function scanArguments(argv: readonly string[]): ScanResult {
     if (text === undefined && flag.type === "bool") text = "true";
     text ??= argv[at++];
     if (text === undefined) return usageError(`flag needs an argument: -${name}`);
-    if (flag.type === "gates") {
-      gates.push(text);
-      text = gates.join(",");
+    if (flag.type === "gates" || name === "join") {
+      text = lists.get(name) ? `${lists.get(name)},${text}` : text;
+      lists.set(name, text);
     }
     const parsed = parseFlagValue(flag, text);
     if (parsed.kind === "error") return usageError(invalidValue(flag, text, parsed.message));
