@@ -278,6 +278,8 @@ export const requests = {
   commonShare: 7 / 8,
   /** The remainder is for connections that hold at most this. */
   modestBytes: 128 * KIB,
+  /** The reserve beyond the budget, as a fraction of it. */
+  reserveShare: 1 / 16,
 } as const;
 
 /** A response has stalled if its client read nothing in `stepsMax` steps. Own figures. */

@@ -20,6 +20,7 @@ import { Sender } from "../send/sender.ts";
 import type { ServerContext } from "../server-context.ts";
 import { ClosedStreams } from "../stream/closed-streams.ts";
 import { MessageReceiver } from "../stream/message-receiver.ts";
+import type { AddressUse } from "../stream/request-budget.ts";
 import { RequestReceiver } from "../stream/request-receiver.ts";
 import type { Stream } from "../stream/stream.ts";
 import { StreamTable } from "../stream/stream-table.ts";
@@ -57,6 +58,7 @@ export class Connection implements Reader {
   readonly sendBudget: SendBudget;
   readonly #socket: Socket;
   readonly #parser: FrameParser;
+  readonly #addressUse: AddressUse;
   readonly #requests: RequestReceiver;
   readonly #messages: MessageReceiver;
   readonly #streamWindows: StreamWindows;
@@ -94,7 +96,9 @@ export class Connection implements Reader {
     const wake = (): void => this.wake();
     this.window = new ConnectionWindow(this.sender.output, context, wake);
     this.#streamWindows = new StreamWindows(this);
+    this.#addressUse = context.requestBudget.connect(socket.remoteAddress);
     this.#messages = new MessageReceiver(context, this.sender, {
+      addressUse: this.#addressUse,
       wake,
       window: this.window,
       streamWindows: this.#streamWindows,
@@ -392,6 +396,7 @@ export class Connection implements Reader {
     this.#streamWindows.close();
     this.#cancelAll();
     this.sender.output.clear();
+    this.context.requestBudget.disconnect(this.#addressUse);
     this.context.onClosed(this);
   }
 

@@ -8,7 +8,7 @@ import type { Sender } from "../send/sender.ts";
 import type { ServerContext } from "../server-context.ts";
 import { Status } from "../types.ts";
 import { MESSAGE_PREFIX_BYTES, MessageReader, type MessageSink } from "./message-reader.ts";
-import { REQUEST_BUDGET_TEXT } from "./request-budget.ts";
+import { type AddressUse, REQUEST_BUDGET_TEXT } from "./request-budget.ts";
 import type { Stream } from "./stream.ts";
 
 const WAITING_MESSAGE_BYTES = requests.heapWeight * requests.messageBytes;
@@ -16,6 +16,7 @@ const WAITING_MESSAGE_BYTES = requests.heapWeight * requests.messageBytes;
 export interface MessageHost {
   /** Schedules a flush of the output. */
   readonly wake: () => void;
+  readonly addressUse: AddressUse;
   readonly window: ConnectionWindow;
   readonly streamWindows: StreamWindows;
   /** Serves the connection's requests that are not gRPC. */
@@ -27,6 +28,7 @@ export class MessageReceiver implements MessageSink<Stream> {
   readonly #context: ServerContext;
   readonly #sender: Sender;
   readonly #wake: () => void;
+  readonly #addressUse: AddressUse;
   readonly #window: ConnectionWindow;
   readonly #streamWindows: StreamWindows;
   readonly #onHttp2Request: Http2Handler | undefined;
@@ -41,6 +43,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     this.#context = context;
     this.#sender = sender;
     this.#wake = host.wake;
+    this.#addressUse = host.addressUse;
     this.#window = host.window;
     this.#streamWindows = host.streamWindows;
     this.#onHttp2Request = host.onHttp2Request;
@@ -189,7 +192,7 @@ export class MessageReceiver implements MessageSink<Stream> {
     this.#heldBytes -= stream.heldBytes;
     stream.heldBytes = 0;
     this.#chargedBytes -= stream.chargedBytes;
-    this.#context.requestBudget.usedBytes -= stream.chargedBytes;
+    this.#context.requestBudget.add(this.#addressUse, -stream.chargedBytes);
     stream.chargedBytes = 0;
     stream.reader = undefined;
     stream.inbox = undefined;
@@ -225,8 +228,8 @@ export class MessageReceiver implements MessageSink<Stream> {
     const { requestBudget } = this.#context;
     stream.chargedBytes += bytes;
     this.#chargedBytes += bytes;
-    requestBudget.usedBytes += bytes;
-    if (bytes <= 0 || requestBudget.allows(this.#chargedBytes)) return true;
+    requestBudget.add(this.#addressUse, bytes);
+    if (bytes <= 0 || requestBudget.allows(this.#addressUse, this.#chargedBytes)) return true;
     this.#refuse(stream);
     return false;
   }

@@ -1,24 +1,57 @@
+import { fitsReserve } from "@kvorum/base";
 import { requests } from "../limits.ts";
 
 /** What a client is told when its request doesn't fit. */
 export const REQUEST_BUDGET_TEXT =
   "the member has no memory for more open requests: send fewer at once, or give it more memory";
 
+/** What the connections from one address hold together. */
+export interface AddressUse {
+  readonly address: string | undefined;
+  connections: number;
+  bytes: number;
+}
+
 /**
  * The memory that the open requests of all connections hold. Its last part is kept for connections
- * that hold little, so that one client's flood doesn't shut out the others.
+ * that hold little, so that one client's flood doesn't shut out the others. A client with many
+ * connections can fill that part too, so beyond it lies a reserve for addresses that hold little.
  */
 export class RequestBudget {
   readonly #bytesMax: number;
-  usedBytes = 0;
+  readonly #addresses = new Map<string | undefined, AddressUse>();
+  #usedBytes = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
+  get usedBytes(): number {
+    return this.#usedBytes;
+  }
+
+  /** Counts a new connection until `disconnect`. @param address undefined for a Unix socket */
+  connect(address: string | undefined): AddressUse {
+    const use = this.#addresses.getOrInsert(address, { address, connections: 0, bytes: 0 });
+    use.connections++;
+    return use;
+  }
+
+  disconnect(use: AddressUse): void {
+    if (--use.connections === 0) this.#addresses.delete(use.address);
+  }
+
+  /** @param bytes negative for what is released */
+  add(use: AddressUse, bytes: number): void {
+    use.bytes += bytes;
+    this.#usedBytes += bytes;
+  }
+
   /** Whether a connection may keep the `heldBytes` that it has of `usedBytes`. */
-  allows(heldBytes: number): boolean {
-    if (this.usedBytes <= this.#bytesMax * requests.commonShare) return true;
-    return heldBytes <= requests.modestBytes && this.usedBytes <= this.#bytesMax;
+  allows(use: AddressUse, heldBytes: number): boolean {
+    if (this.#usedBytes <= this.#bytesMax * requests.commonShare) return true;
+    if (heldBytes <= requests.modestBytes && this.#usedBytes <= this.#bytesMax) return true;
+    const free = this.#bytesMax * (1 + requests.reserveShare) - this.#usedBytes;
+    return fitsReserve({ held: use.bytes, free });
   }
 }

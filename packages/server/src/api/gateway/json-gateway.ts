@@ -1,7 +1,9 @@
 import type { IncomingMessage } from "node:http";
 import { apiError } from "@kvorum/api";
-import { type Clock, messageOf, startLivenessTimer } from "@kvorum/base";
+import { type Clock, fitsReserve, messageOf, startLivenessTimer } from "@kvorum/base";
 import { type MethodTable, type Peer, Status, UploadBudget } from "@kvorum/grpc";
+import { Holders } from "../../shared/admission/holders.ts";
+import { hostOf } from "../../shared/admission/host-of.ts";
 import { type Waiter, WorkQueue } from "../../shared/admission/work-queue.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
 import type { CallContext, Traffic } from "./call-context.ts";
@@ -57,13 +59,15 @@ export class JsonGateway {
   readonly #streamedResponses = new Set<object>();
   /** Loaded on the first handshake, since most members never get one. */
   #webSockets: Promise<WebSocketServer> | undefined;
-  readonly #calls = new Set<UnaryJsonCall | StreamJsonCall>();
+  /** The open calls, each with its client's address. */
+  readonly #calls = new Map<UnaryJsonCall | StreamJsonCall, string>();
   /**
    * Short-lived calls whose request is complete. A drain waits for them, even if they are queued.
    */
   readonly #awaited = new WeakSet<object>();
-  /** How many of the calls are long-lived. */
-  #longLivedCount = 0;
+  /** How many calls of each kind each address has open. */
+  readonly #shortLived = new Holders();
+  readonly #longLived = new Holders();
   #onDrained: (() => void) | undefined;
   #isDraining = false;
 
@@ -113,7 +117,7 @@ export class JsonGateway {
   drain(): Promise<void> {
     this.#isDraining = true;
     const { code, message } = refusalOf(apiError("stopped"));
-    for (const call of [...this.#calls]) {
+    for (const call of [...this.#calls.keys()]) {
       if (!call.callEnd.hasBegun && !this.#awaited.has(call)) call.fail(code, message);
     }
     if (this.#calls.size === 0) return Promise.resolve();
@@ -159,7 +163,7 @@ export class JsonGateway {
       respondRefusal(response, refusalOf(apiError("stopped")));
       return;
     }
-    if (!this.#hasSlot(route)) {
+    if (!this.#hasSlot(route, hostOf(request.socket))) {
       respondRefusal(response, { code: Status.RESOURCE_EXHAUSTED, message: "too many open calls" });
       return;
     }
@@ -261,21 +265,30 @@ export class JsonGateway {
     };
   }
 
-  #hasSlot(route: Route): boolean {
+  /** Beyond the limit lies a reserve of a quarter as many slots, for addresses that hold few. */
+  #hasSlot(route: Route, host: string): boolean {
     const { openCallsMax, longLivedCallsMax } = this.#limits;
-    return isLongLived(route)
-      ? this.#longLivedCount < longLivedCallsMax
-      : this.#calls.size - this.#longLivedCount < openCallsMax;
+    const max = isLongLived(route) ? longLivedCallsMax : openCallsMax;
+    const holders = this.#holdersOf(route);
+    if (holders.total < max) return true;
+    return fitsReserve({ held: holders.of(host) + 1, free: max + max / 4 - holders.total - 1 });
+  }
+
+  #holdersOf(route: Route): Holders {
+    return isLongLived(route) ? this.#longLived : this.#shortLived;
   }
 
   #add(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
-    this.#calls.add(call);
-    if (isLongLived(route)) this.#longLivedCount++;
+    const host = hostOf(call.peer.socket);
+    this.#calls.set(call, host);
+    this.#holdersOf(route).add(host, 1);
   }
 
   #over(call: UnaryJsonCall | StreamJsonCall, route: Route): void {
     this.#streamedResponses.delete(call);
-    if (this.#calls.delete(call) && isLongLived(route)) this.#longLivedCount--;
+    const host = this.#calls.get(call);
+    if (host !== undefined) this.#holdersOf(route).add(host, -1);
+    this.#calls.delete(call);
     if (this.#calls.size === 0) this.#onDrained?.();
   }
 }

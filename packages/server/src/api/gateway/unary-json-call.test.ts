@@ -1,3 +1,5 @@
+import { once } from "node:events";
+import { request } from "node:http";
 import { etcdserverpb } from "@kvorum/api";
 import { Status } from "@kvorum/grpc";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
@@ -9,6 +11,7 @@ import {
   type Handle,
   RANGE,
   serve,
+  servedPort,
   stopServing,
 } from "./testing/served-gateway.ts";
 
@@ -194,6 +197,21 @@ describe("a unary call", () => {
     ask(path, "{}").catch(() => {});
     await expect.poll(() => waiters).toBe(1);
     expect((await ask("/v3/kv/range", "{}")).status).toBe(200);
+  });
+
+  it("is served when another address holds all slots", async ({ skip }) => {
+    skip(process.platform !== "linux", "only Linux has 127.0.0.2 without set-up");
+    await serve({ [RANGE]: { unary: echoes } }, { limits: { openCallsMax: 20 } });
+    for (let i = 0; i < 20; i++) {
+      const half = begin("/v3/kv/range");
+      half.response.catch(() => {});
+      half.sent.write("{");
+    }
+    await expect.poll(() => ask("/v3/kv/range", "{}")).toMatchObject({ status: 429 });
+    const from = { host: "127.0.0.1", port: servedPort(), localAddress: "127.0.0.2" };
+    const other = request({ ...from, method: "POST", path: "/v3/kv/range" }).end("{}");
+    const [response] = await once(other, "response");
+    expect(response.resume().statusCode).toBe(200);
   });
 
   it("is refused beside too many others, and while the member stops", async () => {
