@@ -66,14 +66,13 @@ describe("one cluster of Kvorum and etcd", () => {
   }
 });
 
-const needsOlder = testUnless(
-  whyNotMixed() ?? (isOlder ? undefined : "the etcd here is not older than 3.7"),
-);
+const etcd36 = process.env.KVORUM_TEST_ETCD_36;
+const needsOlder = testUnless(etcd36 ? undefined : "no etcd 3.6; `npm run test:etcd` builds it");
 
 needsOlder(
   "the version of a cluster stays that of its oldest member, and rises when that is replaced",
   async () => {
-    const cluster = await TestCluster.start({ programs: [real] });
+    const cluster = await TestCluster.start({ programs: [{ kind: "etcd", path: etcd36! }] });
     try {
       const old = cluster.at(0);
       const joiner = await cluster.join(kvorumOn("lmdb"), { isLearner: true });
