@@ -32,7 +32,7 @@ export class Dial {
   #addresses: Address[] = [];
   readonly #sockets = new Set<Socket>();
   #nextTimer: Timer | undefined;
-  /** The error to report. That of a handshake says more than that another address has refused. */
+  /** The error to report. A handshake error is preferred to a refused connection. */
   #error: Error | undefined;
   #isOver = false;
 
