@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
 import { type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { type JsonMethod, JsonMethods, REQUEST_LISTS, WireWriter } from "@kvorum/api";
-import { Client } from "@kvorum/client";
+import { Client, type Watcher } from "@kvorum/client";
 import type { Method } from "@kvorum/grpc";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
@@ -229,6 +229,31 @@ test("one stream can't have more watches than fit, and a cancelled one makes roo
   expect(refused.indexOf(true)).toBe(22);
   await ask(grpcFrame(field(2)));
   expect(await ask(create(23))).not.toMatch(/no memory/);
+});
+
+test("one user's leak of watches and leases leaves another's locks and watches alone", async () => {
+  for (const name of ["root", "leaker"]) {
+    await client.auth.userAdd(name, "secret");
+    await client.auth.userGrantRole(name, "root");
+  }
+  await client.auth.enable();
+  const as = (username: string) =>
+    new Client({ endpoints: [node.endpoint], auth: { username, password: "secret" } });
+  client.close();
+  client = as("root");
+  const leaker = as("leaker");
+  onTestFinished(() => leaker.close());
+  const firstOf = (watcher: Watcher) => watcher[Symbol.asyncIterator]().next();
+  const leaked = many(23, (i) => firstOf(leaker.watch(`${i}${LONG}`)));
+  await expect(Promise.all(leaked)).rejects.toThrow("no memory for more watches");
+  await expect(async () => {
+    for (let i = 0; i < 100; i++) await Promise.all(many(200, () => leaker.lease.grant(600)));
+  }).rejects.toThrow("too many leases");
+
+  await (await client.lock("l")).unlock();
+  const { value } = await firstOf(client.watch("l", { prefix: true, startRevision: 1 }));
+  expect(value?.events[0]?.kv?.key).toBeDefined();
+  await expect.poll(() => node.log()).toMatch(/"refusing":"leases","largest-client":"leaker"/);
 });
 
 test("a transaction is limited by its total, but one that is in the WAL applies", async () => {
