@@ -1,6 +1,12 @@
 export { Archive, type ArchiveOptions } from "./archive.ts";
 export { BackupError } from "./backup-error.ts";
-export type { AppliedState, ApplyRules, Manifest } from "./format/headers.ts";
+export {
+  type AppliedState,
+  type ApplyRules,
+  isTimelineEnd,
+  type Manifest,
+  type TimelineEnd,
+} from "./format/headers.ts";
 export { readKeyFile } from "./format/key.ts";
 export type { BaseId } from "./format/names.ts";
 export {
@@ -10,6 +16,7 @@ export {
   type WindowSummary,
 } from "./read/catalog.ts";
 export { type ClockStep, clockStepText } from "./read/clock-steps.ts";
+export { findNewest, holdsCluster, type Newest } from "./read/find-newest.ts";
 export { proposalFrom } from "./read/read-objects.ts";
 export { type Progress, Replay } from "./read/replay.ts";
 export type { EntryEffect, OpenReplica, Replica } from "./read/replica.ts";

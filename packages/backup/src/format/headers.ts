@@ -46,6 +46,13 @@ export interface ApplyRules {
   readonly persistsLeaseCheckpoints: boolean;
 }
 
+/** The last entry that a timeline had at some time. */
+export interface TimelineEnd {
+  /** The timeline's last window. */
+  readonly window: string;
+  readonly index: LogIndex;
+}
+
 export interface Manifest {
   readonly mark: Mark;
   /** The fingerprint of the entry at `mark.index`; see `fingerprintOf`. */
@@ -61,6 +68,11 @@ export interface Manifest {
    * much later than that of the next writes. Absent up to 0.5.0.
    */
   readonly openMs?: number;
+  /**
+   * The state that --restore-from-backup has begun this cluster with; absent for any other cluster,
+   * and up to 0.6.0. Each base repeats it, since retention removes the first.
+   */
+  readonly parent?: TimelineEnd | undefined;
 }
 
 export interface SegmentHeader {
@@ -118,6 +130,10 @@ const isTargetClock: Check = (value) =>
 const isMark: Check = (value) =>
   has<Mark>(value, { index: isCount, revision: isCount, authRevision: isCount, timeMs: isTime });
 
+export function isTimelineEnd(value: unknown): value is TimelineEnd {
+  return has<TimelineEnd>(value, { window: isText, index: isCount });
+}
+
 export function isManifest(value: unknown): value is Manifest {
   return has<Manifest>(value, {
     mark: isMark,
@@ -131,6 +147,7 @@ export function isManifest(value: unknown): value is Manifest {
     parts: isCount,
     sizeBytes: isCount,
     openMs: (ms) => ms === undefined || isCount(ms),
+    parent: (parent) => parent === undefined || isTimelineEnd(parent),
     targetClock: isTargetClock,
   });
 }

@@ -76,8 +76,16 @@ function matchName(name: string): ObjectName | undefined {
 }
 
 export function newTimeline(wallMs: number): string {
-  const time = new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
-  return `${time}-${randomBytes(4).toString("hex")}`;
+  return `${secondText(wallMs)}-${randomBytes(4).toString("hex")}`;
+}
+
+/** Whether the window's timeline began in a later second than this time. */
+export function beganAfter(window: string, wallMs: number): boolean {
+  return window.slice(0, window.indexOf("-")) > secondText(wallMs);
+}
+
+function secondText(wallMs: number): string {
+  return new Date(wallMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
 }
 
 export function windowName(timeline: string, index: LogIndex): string {

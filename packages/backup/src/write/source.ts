@@ -1,5 +1,5 @@
 import type { LogIndex, MainRevision, Term } from "@kvorum/base";
-import type { AppliedState, ApplyRules } from "../format/headers.ts";
+import type { AppliedState, ApplyRules, TimelineEnd } from "../format/headers.ts";
 
 /**
  * What the archiver needs from a member. Each state that it reports is the one right after a
@@ -24,6 +24,8 @@ export interface BackupSource {
   read(first: LogIndex, last: LogIndex): Promise<readonly Uint8Array[] | undefined>;
   /** Whether --force-new-cluster was used after the entry at `index`. Read that entry first. */
   isForcedAfter?(index: LogIndex): boolean;
+  /** As `Manifest.parent`. */
+  parent?(): TimelineEnd | undefined;
   /** Asks the member to keep its WAL from `index` on, as far as its limit on the backlog allows. */
   retain(index: LogIndex): Promise<void>;
   timeOf(revision: MainRevision): number | undefined;

@@ -4,6 +4,7 @@ import type { EmptyMember } from "../replication/peer/http/handlers/join-handler
 import type { AutoCompaction } from "../shared/config/config.ts";
 import type { InitialCluster } from "../shared/config/initial-cluster.ts";
 import type { NameLookup } from "../shared/discovery/url-mismatch.ts";
+import type { BackupWatch, FoundingPlace } from "./join/backup-watch.ts";
 
 /**
  * A member's start options. Each lower layer declares those that it reads: `StoreSettings`,
@@ -21,13 +22,19 @@ export interface MemberOptions extends ApiOptions {
    * @throws Error saying what is wrong with the configuration
    */
   readonly initialCluster: () => InitialCluster | Promise<InitialCluster>;
-  /** "existing": this member was added to a running cluster and joins it. */
+  /** "existing": this member joins a running cluster, and never founds an empty one. */
   readonly initialClusterState: "new" | "existing";
   /**
-   * With --join: the host must serve the peer port for this empty member, until it is called again
-   * with undefined.
+   * The member waits to join or found a cluster. The host must serve the peer port for it, until
+   * this is called again with undefined.
    */
   readonly onEmpty?: (member: EmptyMember | undefined) => void;
+  /** For a member that would found a cluster; absent without --backup-url. */
+  readonly watchBackup?:
+    | ((options: MemberOptions, place: FoundingPlace) => BackupWatch)
+    | undefined;
+  /** --restore-from-backup; it needs `watchBackup`. */
+  readonly restoresFromBackup?: boolean;
   /** --force-new-cluster: drop all other members from what the data directory holds. */
   readonly forceNewCluster?: boolean;
   readonly advertiseClientUrls: readonly string[];

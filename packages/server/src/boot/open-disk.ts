@@ -14,14 +14,11 @@ import { removeStore } from "../data-dir/stores/remove-store.ts";
 import { filesOfStore, refuseUnnamedStore } from "../data-dir/stores/unnamed-stores.ts";
 import { secureLog } from "../data-dir/wal/secure-log.ts";
 import {
-  createJoiningRaftLog,
-  createRaftLog,
   LOG_LOADING,
   type LogOptions,
   type OpenedRaftLog,
   openRaftLog,
 } from "../replication/consensus/log/open-raft-log.ts";
-import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
 import {
   type BuiltStore,
   buildFromReceived,
@@ -31,17 +28,15 @@ import {
   removeReceived,
   useReceived,
 } from "../state-machine/store/install-snapshot.ts";
-import { checkNotBootstrapped } from "./check-bootstrapped.ts";
+import { type BegunLog, beginLog } from "./begin-log.ts";
 import { defragmentAtStart } from "./defragment-at-start.ts";
-import { findExistingCluster } from "./existing-cluster.ts";
 import { findForceNote, forceNewCluster } from "./force-new-cluster.ts";
-import { joinOrFound } from "./join/join-or-found.ts";
 import type { MemberOptions } from "./member-options.ts";
 import { type FoundStore, readStore, summarizeStore } from "./read-store.ts";
 import { discardUnlogged, removeLeftovers, removeTemporary } from "./remove-leftovers.ts";
 
 /** What a member has on its disk, opened and locked. */
-export interface OpenedDisk {
+export interface OpenedDisk extends BegunLog {
   /** Locked as long as the member runs. */
   readonly dataDir: DataDir;
   readonly backend: Backend;
@@ -49,12 +44,6 @@ export interface OpenedDisk {
   readonly isNew: boolean;
   /** What the engine's content stands for. */
   readonly position: Position;
-  readonly log: OpenedRaftLog;
-  /**
-   * The members of a cluster that is joined by --initial-cluster; empty on every later start.
-   * Without streams to them, a leader's heartbeats crowd out the append that leads to the snapshot.
-   */
-  readonly remotes: readonly ClusterMember[];
 }
 
 /** What it takes to open the disk of a member that has run before. */
@@ -71,11 +60,11 @@ export type DiskOptions = LogOptions &
     | "signal"
   >;
 
-type BegunLog = Pick<OpenedDisk, "log" | "remotes">;
-
 interface OpeningOptions extends DiskOptions {
-  /** Creates the log, if the directory has none. */
-  readonly beginLog: (dataDir: DataDir) => Promise<BegunLog>;
+  /** Creates the log, if the directory has none. Undefined: it has restored the member instead. */
+  readonly beginLog: (dataDir: DataDir) => Promise<BegunLog | undefined>;
+  /** Whether `beginLog` may wait for long. */
+  readonly mayWait?: boolean;
   /** May refuse before the WAL is changed. After "NO_SPACE" leftovers go, and it is called again. */
   readonly beforeLogRecovery?: (dataDir: DataDir, stored: Position) => Promise<void>;
 }
@@ -87,7 +76,8 @@ interface OpeningOptions extends DiskOptions {
  * @throws StorageError | BackendError naming the directory or file and what to do
  */
 export function openDisk(options: MemberOptions): Promise<OpenedDisk> {
-  return open({ ...options, beginLog: (dataDir) => beginLog(options, dataDir) });
+  const mayWait = options.joinUrls !== undefined || options.watchBackup !== undefined;
+  return open({ ...options, mayWait, beginLog: (dataDir) => beginLog(options, dataDir) });
 }
 
 /**
@@ -117,7 +107,8 @@ async function open(options: OpeningOptions, { isRetry = false } = {}): Promise<
     // Also without the setting: better a start that fails than a read that ends the member.
     if (dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION) loadZstd();
     const context = installContext(options, dataDir);
-    return await (dataDir.hasWal ? recover(options, context) : begin(options, context));
+    const disk = await (dataDir.hasWal ? recover(options, context) : begin(options, context));
+    if (disk !== undefined) return disk;
   } catch (error) {
     await dataDir.release();
     const isFull = (error as { readonly code?: unknown }).code === "NO_SPACE";
@@ -125,6 +116,8 @@ async function open(options: OpeningOptions, { isRetry = false } = {}): Promise<
       return open(options, { isRetry: true });
     throw doubtingWal(options, error);
   }
+  await dataDir.release();
+  return open(options);
 }
 
 /** Opens the disk of a member that has run before. */
@@ -172,20 +165,29 @@ async function recover(options: OpeningOptions, context: InstallContext): Promis
   }
 }
 
-/** Creates the store and the WAL of a new member. */
-async function begin(options: OpeningOptions, context: InstallContext): Promise<OpenedDisk> {
-  const { engine, dataDir, warn } = context;
-  const backend = await engine.open({ directory: dataDir.engineDirectory, warn });
+/** Creates the store and the WAL of a new member. @returns undefined if it was restored instead */
+async function begin(
+  options: OpeningOptions,
+  { engine, dataDir, warn }: InstallContext,
+): Promise<OpenedDisk | undefined> {
+  const openStore = () => engine.open({ directory: dataDir.engineDirectory, warn });
+  let backend: Backend | undefined = await openStore();
+  let begun: BegunLog | undefined;
   try {
     const position = positionOf(backend);
     refuseLostWal(dataDir, position);
     await defragmentAtStart(backend, options);
     await dataDir.lockLog();
-    const begun = await options.beginLog(dataDir);
+    // Data may appear during the wait, and an engine that is closed then might remove their files.
+    if (options.mayWait) await backend.close().finally(() => (backend = undefined));
+    begun = await options.beginLog(dataDir);
+    if (begun === undefined) return undefined;
+    backend ??= await openStore();
     return { dataDir, backend, isNew: true, position, ...begun };
   } catch (error) {
     // The first error says what is wrong.
-    await backend.close().catch(() => {});
+    await begun?.log.wal.close().catch(() => {});
+    await backend?.close().catch(() => {});
     throw error;
   }
 }
@@ -308,20 +310,6 @@ export async function closeDisk({ log, dataDir }: OpenedDisk): Promise<void> {
   } finally {
     await dataDir.release();
   }
-}
-
-/** A new member founds a cluster with the others it is told of, or joins one that runs. */
-async function beginLog(options: MemberOptions, dataDir: DataDir): Promise<BegunLog> {
-  const { joinUrls } = options;
-  if (joinUrls) return { log: await joinOrFound({ ...options, joinUrls }, dataDir), remotes: [] };
-  const walDir = dataDir.walDirectory;
-  if (options.initialClusterState === "new") {
-    const members = await options.initialCluster();
-    await checkNotBootstrapped(options, members);
-    return { log: await createRaftLog(options, { walDir, members }), remotes: [] };
-  }
-  const existing = await findExistingCluster(options);
-  return { log: await createJoiningRaftLog(options, walDir, existing), remotes: existing.others };
 }
 
 function positionOf(backend: Backend): Position {

@@ -1,62 +1,119 @@
 import type { joinpb } from "@kvorum/api";
-import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import {
+  hexId,
+  type MainRevision,
+  type MemberId,
+  messageOf,
+  pause,
+  rethrowInvariant,
+} from "@kvorum/base";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.ts";
 import { lookAt, type Sighting } from "../../replication/membership/join/look-at.ts";
 import { joinTiming, WaitLog } from "../../replication/membership/join/waiting.ts";
 import type { MemberOptions } from "../member-options.ts";
+import type { BackupWatch } from "./backup-watch.ts";
+import type { EmptyDirectory } from "./empty-directory.ts";
 import { Joiner } from "./joiner.ts";
 import { type Founding, mayFound, type Wait, wait } from "./may-found.ts";
 
-type Options = MemberOptions & { readonly joinUrls: readonly string[] };
-type Step = Founding | { readonly kind: "join"; readonly admission: joinpb.Admission };
+export interface SearchParts {
+  readonly id: MemberId;
+  readonly dataDir: DataDirPaths;
+  readonly directory: EmptyDirectory;
+  /** Undefined without --backup-url. */
+  readonly backup: BackupWatch | undefined;
+}
+
+type Step =
+  | Wait
+  | { readonly kind: "found"; readonly founderUrls: string[] }
+  | { readonly kind: "restore"; readonly founderUrls: string[]; readonly revision: MainRevision }
+  | { readonly kind: "join"; readonly admission: joinpb.Admission };
 type Running = joinpb.Running & Pick<Sighting, "url" | "address">;
 
 const STATE_EXISTING =
-  '--initial-cluster-state is "existing". Start a member that has data, or mount its volume; or, ' +
-  "to found an empty cluster, remove that flag";
+  '--initial-cluster-state is "existing". Start a member that has data, or mount the volume of its ' +
+  "data or its backup; or, to found an empty cluster, remove that flag";
 
-/** Asks the listed members, again and again, until this empty one can join or found a cluster. */
+/**
+ * Asks the listed members, again and again, until this empty one can join or found a cluster. Each
+ * round proves anew that it may, so the proof also holds at the end of a long restore.
+ */
 export class ClusterSearch {
   /** As in the note. */
   staysLearner = false;
-  readonly #options: Options;
-  readonly #id: MemberId;
-  readonly #dataDir: DataDirPaths;
+  readonly #options: MemberOptions;
+  readonly #parts: SearchParts;
   readonly #joiner: Joiner;
 
-  constructor(options: Options, { id, dataDir }: { id: MemberId; dataDir: DataDirPaths }) {
+  constructor(options: MemberOptions, parts: SearchParts) {
     this.#options = options;
-    this.#id = id;
-    this.#dataDir = dataDir;
-    this.#joiner = new Joiner({ ...options, id, objection: () => this.#objection() });
+    this.#parts = parts;
+    this.#joiner = new Joiner({ ...options, ...parts, objection: () => this.#objection() });
   }
 
+  /** @throws DirectoryChanged, once the directory can be opened anew */
   async run(): Promise<Exclude<Step, Wait>> {
-    const { fs, clock, signal, onEmpty } = this.#options;
-    const note = await readJoinNote({ fs, dataDir: this.#dataDir });
-    this.staysLearner = note?.staysLearner ?? false;
+    const { clock, signal, onEmpty } = this.#options;
+    const { directory, backup } = this.#parts;
+    try {
+      const step = await this.#search().finally(() => backup?.stop());
+      await directory.check();
+      onEmpty?.(undefined);
+      return step;
+    } catch (error) {
+      signal?.throwIfAborted();
+      // A changed directory also explains any other error.
+      await directory.check().catch(async (change: unknown) => {
+        this.#joiner.reason = messageOf(change);
+        await directory.settled(clock, signal);
+        throw change;
+      });
+      throw error;
+    }
+  }
+
+  async #search(): Promise<Exclude<Step, Wait>> {
+    const { fs, clock, signal, joinUrls, onEmpty } = this.#options;
+    const { dataDir, directory } = this.#parts;
+    this.staysLearner = (await readJoinNote({ fs, dataDir }))?.staysLearner ?? false;
     const log = new WaitLog(this.#options, "waiting to join or found a cluster");
     onEmpty?.(this.#joiner);
     for (;;) {
-      const step = await this.#tryOnce();
+      const step = await (joinUrls ? this.#tryListed(joinUrls) : this.#tryAlone());
       signal?.throwIfAborted();
-      if (step.kind !== "wait") {
-        onEmpty?.(undefined);
-        return step;
-      }
+      if (step.kind !== "wait") return step;
       this.#joiner.reason = step.reason;
       log.waits(step.reason);
       await pause(clock, joinTiming.retryMs, signal);
+      await directory.check();
     }
   }
 
   #objection(): string | undefined {
-    return this.#options.initialClusterState === "existing" ? STATE_EXISTING : undefined;
+    const isExisting = this.#options.initialClusterState === "existing";
+    return this.#parts.backup?.objection ?? (isExisting ? STATE_EXISTING : undefined);
   }
 
-  async #tryOnce(): Promise<Step> {
-    const { joinUrls, advertisePeerUrls } = this.#options;
+  /** A sole member may have been given further members, which still have the data. */
+  async #tryAlone(): Promise<Step> {
+    await this.#parts.backup?.look();
+    const [caller] = this.#joiner.callers;
+    if (caller === undefined) return this.#found({ founderUrls: [], objection: this.#objection() });
+    const call = `${caller.peerUrls[0]} of cluster ${hexId(caller.clusterId)} calls this member`;
+    return wait(`${call}: give all members --join, or stop that one`);
+  }
+
+  /** For the member that has proven that no other has data. */
+  #found({ founderUrls, objection }: Omit<Exclude<Founding, Wait>, "kind">): Step {
+    const revision = this.#parts.backup?.stage();
+    if (revision !== undefined) return { kind: "restore", founderUrls, revision };
+    const reason = this.#objection() ?? objection;
+    return reason === undefined ? { kind: "found", founderUrls } : wait(reason);
+  }
+
+  async #tryListed(joinUrls: readonly string[]): Promise<Step> {
     const listed = await Promise.all(joinUrls.map((url) => this.#lookAtListed(url)));
     let running = runningOf(listed);
     // The cluster may have gone on in members that are not listed.
@@ -66,16 +123,23 @@ export class ClusterSearch {
       running = runningOf(await Promise.all(unlisted.map((url) => lookAt(this.#options, url))));
     }
     if (running.length > 0) return this.#askToJoin(running);
-    const quietMs = joinTiming.quietMs(this.#options);
-    const founding = mayFound(listed, { id: this.#id, quietMs });
+    const step = await this.#tryFounding(joinUrls, listed);
+    // Every listed member looks, since the founder's share may be the one that is not mounted.
+    void this.#parts.backup?.look();
+    return step;
+  }
+
+  async #tryFounding(joinUrls: readonly string[], listed: Sighting[][]): Promise<Step> {
+    const { advertisePeerUrls } = this.#options;
+    const { id } = this.#parts;
+    const founding = mayFound(listed, { id, quietMs: joinTiming.quietMs(this.#options) });
     if (founding.kind !== "found") return founding;
-    if (founding.objection !== undefined) return wait(founding.objection);
-    if (advertisePeerUrls.includes(joinUrls[0]!)) return founding;
+    if (advertisePeerUrls.includes(joinUrls[0]!)) return this.#found(founding);
     // The list spells this member's URL differently, and the others will call the advertised one.
     const url = advertisePeerUrls[0]!;
     const isThis = ({ state }: Sighting) =>
-      state.$case === "empty" && state.value.request?.id === this.#id;
-    if ((await lookAt(this.#options, url)).some(isThis)) return founding;
+      state.$case === "empty" && state.value.request?.id === id;
+    if ((await lookAt(this.#options, url)).some(isThis)) return this.#found(founding);
     return wait(`this member does not respond at ${url}: correct --initial-advertise-peer-urls`);
   }
 
@@ -141,7 +205,7 @@ export class ClusterSearch {
 
   /** Once the old member is removed, only the note has its role. */
   async #noteRole(role: Pick<joinpb.JoinNote, "staysLearner">): Promise<Step> {
-    await writeJoinNote({ fs: this.#options.fs, dataDir: this.#dataDir }, role);
+    await writeJoinNote({ fs: this.#options.fs, dataDir: this.#parts.dataDir }, role);
     this.staysLearner = role.staysLearner;
     return wait("it takes the role of its former member");
   }

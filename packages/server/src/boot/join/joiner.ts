@@ -4,6 +4,7 @@ import { joinTiming } from "../../replication/membership/join/waiting.ts";
 import type { Caller, EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
 import { peerLimits } from "../../replication/peer/limits.ts";
 import type { MemberOptions } from "../member-options.ts";
+import type { EmptyDirectory } from "./empty-directory.ts";
 
 type Options = Pick<
   MemberOptions,
@@ -19,12 +20,13 @@ type Options = Pick<
   readonly id: MemberId;
   /** Why the member takes no part in an empty cluster; undefined if it would. */
   readonly objection: () => string | undefined;
+  readonly directory: EmptyDirectory;
 };
 
 /** A member that has neither a WAL nor a store, as the other members see it. */
 export class Joiner implements EmptyMember {
   /** Why the member does not start yet. */
-  reason = "it is asking the members of --join";
+  reason = "it is looking for its cluster";
   readonly #options: Options;
   readonly #startedMs: number;
   /** By their peer URLs. */
@@ -54,7 +56,9 @@ export class Joiner implements EmptyMember {
   }
 
   async presence(localAddress: string): Promise<joinpb.Presence> {
-    const { clock, joinUrls = [], objection } = this.#options;
+    const { clock, joinUrls = [], objection, directory } = this.#options;
+    // The cluster removes a member that says this, so it must be true now.
+    await directory.check();
     const quietMs = Math.floor(clock.nowMs() - this.#calledMs);
     const own = { request: this.#request, listedUrls: [...joinUrls], objection: objection() ?? "" };
     return { state: { $case: "empty", value: { ...own, quietMs, localAddress } } };

@@ -44,7 +44,7 @@ export interface RestoreReport extends ImportReport {
   readonly cluster: NewCluster;
 }
 
-type Put = Op & { readonly value: Uint8Array };
+export type Put = Op & { readonly value: Uint8Array };
 
 /**
  * Makes a data dir from a snapshot, for one member of a new cluster: the snapshot's keys, leases,
@@ -204,40 +204,35 @@ export function foundingPuts(cluster: NewCluster, raisedTo: number | undefined):
   return ops;
 }
 
-/** The log and .snap file of a cluster that has just been founded and has committed its members. */
+/**
+ * The log and .snap file of a cluster that has just been founded and has committed its members. The
+ * log appears whole or not at all: without its snapshot record it would be an empty cluster's.
+ */
 export async function writeLog(
   { fs }: Pick<RestoreOptions, "fs">,
   { walDirectory, snapDirectory }: DataDirPaths,
   cluster: NewCluster,
 ): Promise<void> {
-  const metadata = { memberId: cluster.self, clusterId: cluster.id };
-  const wal = await Wal.create({ fs, directory: walDirectory, metadata });
-  try {
-    const entries = cluster.members.map(
-      (member, i): Entry => ({
-        term: FOUNDING_TERM,
-        index: i + 1,
-        ...encodeConfChange({
-          id: 0n,
-          type: ConfChangeType.AddNode,
-          nodeId: member.id,
-          context: utf8(memberToJson(member)),
-        }),
-      }),
-    );
-    const { members } = cluster;
-    const position = {
-      index: lastIndex(cluster),
+  const { members } = cluster;
+  const entries = members.map(
+    (member, i): Entry => ({
       term: FOUNDING_TERM,
-      confState: confStateOf(cluster),
-    };
-    const hardState = { term: FOUNDING_TERM, vote: members[0]!.id, commit: position.index };
-    await wal.append(hardState, entries, { sync: true });
-    await new SnapStore({ fs, directory: snapDirectory }).save({ ...position, members });
-    await wal.saveSnapshot(position);
-  } finally {
-    await wal.close();
-  }
+      index: i + 1,
+      ...encodeConfChange({
+        id: 0n,
+        type: ConfChangeType.AddNode,
+        nodeId: member.id,
+        context: utf8(memberToJson(member)),
+      }),
+    }),
+  );
+  const index = lastIndex(cluster);
+  const snapshot = { index, term: FOUNDING_TERM, confState: confStateOf(cluster) };
+  const hardState = { term: FOUNDING_TERM, vote: members[0]!.id, commit: index };
+  await new SnapStore({ fs, directory: snapDirectory }).save({ ...snapshot, members });
+  const metadata = { memberId: cluster.self, clusterId: cluster.id };
+  const initial = { hardState, entries, snapshot };
+  await (await Wal.create({ fs, directory: walDirectory, metadata, initial })).close();
 }
 
 /** Index of the last conf change: one a member, from 1. */

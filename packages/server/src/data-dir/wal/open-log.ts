@@ -21,6 +21,7 @@ import {
   isEmptyHardState,
   RecordType,
   type WalMetadata,
+  type WalSnapshot,
 } from "./records.ts";
 import { type Repair, repairTornTail } from "./repair.ts";
 import { corruptLog } from "./scan.ts";
@@ -49,7 +50,12 @@ export interface CreateWalOptions extends WalOptions {
    * The initial entries, from index 1, and hard state. They are written as part of the creation, so
    * a start that finds a WAL finds them too. None when absent.
    */
-  readonly initial?: { readonly hardState: HardState; readonly entries: readonly Entry[] };
+  readonly initial?: {
+    readonly hardState: HardState;
+    readonly entries: readonly Entry[];
+    /** A record that follows them. */
+    readonly snapshot?: WalSnapshot;
+  };
 }
 
 export interface OpenWalOptions extends WalOptions {
@@ -123,6 +129,8 @@ async function createInPlace(options: CreateWalOptions): Promise<LogEnd> {
   encoder.reserve(entries);
   for (const entry of entries) encoder.entry(entry);
   if (!isEmptyHardState(hardState)) encoder.state(hardState);
+  const snapshot = options.initial?.snapshot;
+  if (snapshot !== undefined) encoder.record(RecordType.Snapshot, encodeWalSnapshot(snapshot));
   const file = await createSegmentFile({ fs, path, segmentBytes, isDurable, allocate });
   // Closed first: CIFS may refuse to rename an open file.
   await file.write(Buffer.concat(encoder.parts()), 0).finally(() => file.close());

@@ -15,3 +15,19 @@ export const memberBackupLimits = {
   /** The limit on the backlog of a member whose WAL is in memory. */
   ephemeralBacklogBytesMax: 64 * MIB,
 } as const;
+
+/** For an empty member that looks at its backup. */
+export const archiveWatchLimits = {
+  /** The pause between two looks grows from the one to the other, since S3 bills each request. */
+  lookIntervalMsMin: 1_000,
+  lookIntervalMsMax: 8_000,
+  /** No cluster is founded on the result of an older look. */
+  freshMs: 15_000,
+  /** An archive is restored once it has not grown for this long. Source: five uploads' intervals. */
+  stillMs: 5_000,
+  /** The same once it was seen to grow, since the writes of a quiet cluster are further apart. */
+  stillAfterGrowthMs: 20_000,
+  /** The pause after a failed restore, which doubles with each failure. */
+  retryMsMin: 5_000,
+  retryMsMax: 300_000,
+} as const;

@@ -6,6 +6,7 @@ import type {
   BackupSource,
   BackupStanding,
   BaseStream,
+  TimelineEnd,
 } from "@kvorum/backup";
 import {
   equalBytes,
@@ -30,6 +31,7 @@ import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";
 import type { RevisionTimes } from "../diagnostics/times/revision-times.ts";
 import { AppliedEntries } from "./applied-entries.ts";
 import { memberBackupLimits } from "./limits.ts";
+import { readParent } from "./timeline-parent.ts";
 import { withoutSecrets } from "./without-secrets.ts";
 
 const NO_DATA = new Uint8Array(0);
@@ -128,6 +130,11 @@ export class MemberSource implements BackupSource {
 
   isForcedAfter(index: LogIndex): boolean {
     return this.#entries.isForcedAfter(index);
+  }
+
+  parent(): TimelineEnd | undefined {
+    const { opened, cluster } = this.#parts;
+    return readParent((bucket, key) => opened.buffered.get(bucket, key), cluster.id);
   }
 
   async retain(index: LogIndex): Promise<void> {

@@ -1,6 +1,7 @@
 import { Archive, Archiver, type BackupPeers, openTarget, readKeyFile } from "@kvorum/backup";
 import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import type { MemberOptions } from "../../boot/member-options.ts";
 import type { MemberParts } from "../../boot/open-member.ts";
 import { memberPath } from "../../data-dir/data-dir-paths.ts";
 import type { PeerLink } from "../../replication/link/peer-link.ts";
@@ -10,6 +11,7 @@ import type { MetricFamily, MetricType } from "../../shared/observe/metric-famil
 import { StartError } from "../../shared/start-error.ts";
 import type { RepairSource } from "../repair/sources/source.ts";
 import { archiveSource } from "./archive-source.ts";
+import { ArchiveWatch } from "./archive-watch.ts";
 import { type BackedUpMember, MemberSource } from "./member-source.ts";
 
 /** Continuous backup of a node. */
@@ -17,13 +19,15 @@ export interface NodeBackup {
   readonly families: readonly MetricFamily[];
   /** The archive, from which the member can repair its store at startup. */
   readonly repairSource: RepairSource;
+  /** For a member that has no data. */
+  readonly founding: Pick<MemberOptions, "watchBackup" | "restoresFromBackup">;
   /** Call before the member applies its first entry. The backup then stops with the member. */
   attach(member: BackedUpMember): void;
 }
 
 /**
- * Checks the backup URL, and reads the key and CA files. It doesn't contact the target, so the
- * member can start while that is down.
+ * Checks the backup URL, and reads the key and CA files. It doesn't contact the target, so a
+ * member that has data can start while that is down.
  * @throws StartError
  */
 export async function openBackup(config: BackupConfig, logger: Logger): Promise<NodeBackup> {
@@ -40,10 +44,16 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
       error: message,
       "retry-after": goDuration(delayMs),
     });
+  const retrying = new Archive({ target, key, clock: nodeClock, onRetry });
   let running: Archiver | undefined;
   return {
     families: backupFamilies(() => running),
-    repairSource: archiveSource(new Archive({ target, key, clock: nodeClock, onRetry })),
+    repairSource: archiveSource(retrying),
+    founding: {
+      watchBackup: (options, place) =>
+        new ArchiveWatch({ looked: archive, restored: retrying }, options, place),
+      restoresFromBackup: config.restores,
+    },
     attach: (member) =>
       member.observe((parts, link) => {
         const source = new MemberSource(member, parts, backlogBytesMax);

@@ -13,6 +13,7 @@ import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
 import { encodeHistory, type Origin } from "../../data-dir/history/history.ts";
 import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
 import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
+import type { Put } from "../../data-dir/snapshot/restore-snapshot.ts";
 import { saveSnapshot } from "../../data-dir/snapshot/save-snapshot.ts";
 import {
   type Position,
@@ -293,6 +294,21 @@ export class OfflineStore implements Replica {
     await buffered.flush();
     const members = cluster.members();
     return { ...position, members, removed: cluster.removed(), clusterVersion: cluster.version };
+  }
+
+  /**
+   * Makes this the first state of a new cluster, and commits. The old members go, and their alarms
+   * with them. Only `snapshot` and `close` may follow.
+   * @param puts the records of the new cluster
+   */
+  async beginCluster(position: Position, puts: readonly Put[]): Promise<void> {
+    const { buffered } = this.#opened;
+    await this.#compactionsDone();
+    for (const bucket of ["members", "members_removed", "alarm"] as const)
+      for (const [key] of await buffered.entries(bucket)) buffered.delete(bucket, key);
+    for (const { bucket, key, value } of puts) buffered.put(bucket, key, value);
+    Object.assign(this.#position, position);
+    await buffered.flush();
   }
 
   /** Removes the store's files, unless `keepsFiles`. */

@@ -5,6 +5,8 @@ import type { FlagValues } from "./flag-value.ts";
 /** The flags of continuous backup. The URL and the files are checked when the node starts. */
 export interface BackupConfig {
   readonly url: string;
+  /** --restore-from-backup */
+  readonly restores: boolean;
   readonly retentionMs: number;
   readonly backlogBytesMax: number;
   readonly keyFile: string | undefined;
@@ -24,6 +26,7 @@ const DEPENDENT_FLAGS = [
   "backup-s3-region",
   "backup-s3-path-style",
   "backup-s3-ca-file",
+  "restore-from-backup",
 ] as const;
 
 /** Bases are taken every half retention, so a shorter one would take them without pause. */
@@ -54,6 +57,7 @@ export function readBackupConfig(
   }
   const value: BackupConfig = {
     url,
+    restores: values.bool("restore-from-backup"),
     retentionMs,
     backlogBytesMax: values.number("backup-backlog-bytes"),
     keyFile: values.text("backup-key-file") || undefined,

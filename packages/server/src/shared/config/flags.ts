@@ -133,6 +133,7 @@ const table = [
   k("audit-log", "string", "", "Audit log file. It gets a JSON line for each write, each change of users or members, and each refused call."),
   k("audit-log-rotation-config-json", "string", '{"maxsize": 100, "maxbackups": 10}', "Rotation of the audit log, in the format of --log-rotation-config-json."),
   k("backup-url", "string", "", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX. Give all members the same URL.", MAY_BE_SECRET),
+  k("restore-from-backup", "bool", "false", "Where a member would found an empty cluster, restore the newest state from --backup-url instead. A member that has data, or finds a running cluster, ignores it."),
   k("backup-retention", "string", "7d", "How far back the backup can be restored, such as 7d or 36h."),
   k("backup-backlog-bytes", "uint64", "1073741824", "Maximum size of the WAL kept for entries that are not backed up yet. Beyond it, the backup has a gap."),
   k("backup-key-file", "string", "", "Encrypt the backup with the key in this file. Create one with: openssl rand -hex 32", MAY_BE_SECRET),
@@ -176,8 +177,8 @@ const table = [
 
   c("initial-advertise-peer-urls", "urls", LOCAL_PEER, "Peer URLs at which other members reach this member."),
   c("initial-cluster", "string", `default=${LOCAL_PEER}`, "Members of the new cluster as NAME=URL, separated by commas."),
-  c("initial-cluster-state", "enum", "new", "'new' to bootstrap a cluster, 'existing' to join one. Ignored on a restart.", { choices: ["new", "existing"] }),
-  c("initial-cluster-token", "string", "etcd-cluster", "Token that gives a new cluster its own ids, even if another cluster has the same URLs."),
+  c("initial-cluster-state", "enum", "new", "'new' to bootstrap a cluster, 'existing' to join one. With --join, 'existing' never founds an empty cluster. Ignored on a restart.", { choices: ["new", "existing"] }),
+  c("initial-cluster-token", "string", "etcd-cluster", "Token that gives a new cluster its own ids, even if another cluster has the same URLs. With --join, members that were given different tokens do not join each other."),
   c("advertise-client-urls", "urls", LOCAL_CLIENT, "Client URLs at which clients reach this member."),
   c("discovery-token", "string", "", "Discovery: token of the cluster to bootstrap.", { yaml: "discovery-config.token" }),
   c("discovery-endpoints", "set", "", "Discovery: endpoints of the discovery service.", { yaml: "discovery-config.client.endpoints" }),

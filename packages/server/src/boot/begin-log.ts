@@ -1,0 +1,53 @@
+import type { DataDir } from "../data-dir/data-dir.ts";
+import {
+  createJoiningRaftLog,
+  createRaftLog,
+  type OpenedRaftLog,
+} from "../replication/consensus/log/open-raft-log.ts";
+import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
+import { checkNotBootstrapped } from "./check-bootstrapped.ts";
+import { findExistingCluster } from "./existing-cluster.ts";
+import { joinOrFound } from "./join/join-or-found.ts";
+import { abandonRestore } from "./join/place-restored.ts";
+import type { MemberOptions } from "./member-options.ts";
+
+export interface BegunLog {
+  readonly log: OpenedRaftLog;
+  /**
+   * The members of a cluster that is joined by --initial-cluster; empty on every later start.
+   * Without streams to them, a leader's heartbeats crowd out the append that leads to the snapshot.
+   */
+  readonly remotes: readonly ClusterMember[];
+}
+
+const RESTORE_NEEDS_JOIN =
+  "--restore-from-backup restores one member, which the others then join, but --initial-cluster " +
+  "founds a cluster of several. Give all members --join in its place, or remove the flag";
+
+/**
+ * A new member founds a cluster with the others it is told of, or joins one that runs.
+ * @returns undefined if it was restored from its backup; see `joinOrFound`
+ */
+export async function beginLog(
+  options: MemberOptions,
+  dataDir: DataDir,
+): Promise<BegunLog | undefined> {
+  const { fs, joinUrls, watchBackup, restoresFromBackup } = options;
+  const search = async (peerUrls: readonly string[]) => {
+    const log = await joinOrFound(options, { dataDir, peerUrls });
+    return log && { log, remotes: [] };
+  };
+  if (joinUrls) return search(options.advertisePeerUrls);
+  const isNew = options.initialClusterState === "new";
+  const members = isNew || restoresFromBackup ? await options.initialCluster() : undefined;
+  if (watchBackup && members?.size === 1) return search(members.get(options.name)!);
+  if (isNew && restoresFromBackup) throw new Error(RESTORE_NEEDS_JOIN);
+  await abandonRestore({ fs, dataDir });
+  const walDir = dataDir.walDirectory;
+  if (isNew && members) {
+    await checkNotBootstrapped(options, members);
+    return { log: await createRaftLog(options, { walDir, members }), remotes: [] };
+  }
+  const existing = await findExistingCluster(options);
+  return { log: await createJoiningRaftLog(options, walDir, existing), remotes: existing.others };
+}

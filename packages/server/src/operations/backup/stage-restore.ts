@@ -1,0 +1,62 @@
+import { join } from "node:path";
+import { type Archive, type Newest, type OpenReplica, restore } from "@kvorum/backup";
+import { type MainRevision, writeGathered } from "@kvorum/base";
+import { RESTORED_INDEX, stagedPath } from "../../boot/join/place-restored.ts";
+import type { MemberOptions } from "../../boot/member-options.ts";
+import { type DataDirPaths, SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
+import { GrowingFile } from "../../data-dir/snapshot/growing-file.ts";
+import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
+import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.ts";
+import { createAnew } from "../../data-dir/snapshot/spool-location.ts";
+import { FOUNDING_TERM } from "../../data-dir/wal/records.ts";
+import { OfflineStore } from "../offline/offline-store.ts";
+import { parentPut } from "./timeline-parent.ts";
+
+export interface Staging extends Pick<MemberOptions, "fs" | "clock" | "engine" | "logger"> {
+  readonly archive: Archive;
+  readonly dataDir: DataDirPaths;
+  readonly cluster: NewCluster;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Restores the end of a timeline as the first state of a new cluster, into the durable file at
+ * `stagedPath`. It takes the disk space of two stores.
+ * @returns the state's revision
+ * @throws BackupError; errors of the target, the engine and the disk; the signal's reason
+ */
+export async function stageRestore(staging: Staging, newest: Newest): Promise<MainRevision> {
+  const { fs, clock, engine, logger, archive, dataDir, cluster, signal } = staging;
+  const directory = join(dataDir.snapDirectory, `${SNAP_FILES.replay}restore`);
+  const openReplica: OpenReplica<OfflineStore> = (manifest, content) =>
+    OfflineStore.open({ engine, fs, clock, directory }, manifest, content);
+  const { replica } = await restore({
+    archive: archive.withSignal(signal),
+    openReplica,
+    point: { kind: "newest" },
+    timeline: newest.timeline,
+    onWarning: (warning) => logger.warn("the backup has a flaw", { warning }),
+  });
+  try {
+    const puts = [...foundingPuts(cluster, undefined), parentPut(newest.end, cluster.id)];
+    await replica.beginCluster({ index: RESTORED_INDEX, term: FOUNDING_TERM }, puts);
+    const file = new GrowingFile(await createAnew(fs, stagedPath(dataDir)));
+    try {
+      const { chunks } = await replica.snapshot();
+      await writeGathered(file, untilAborted(chunks, signal)).finally(() => chunks.return());
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    return replica.revision;
+  } finally {
+    await replica.close();
+  }
+}
+
+async function* untilAborted(chunks: AsyncIterable<Buffer>, signal: AbortSignal) {
+  for await (const chunk of chunks) {
+    signal.throwIfAborted();
+    yield chunk;
+  }
+}
