@@ -176,7 +176,7 @@ export async function destroyAndRestore(
   await load.run({ states: 3, durationMs: OUTAGE_MS / 2 });
   await uploader(cluster, (metrics) => {
     const hasError = Object.keys(metrics).some((name) => name.startsWith("last_error_info{"));
-    return hasError && metrics.lag_seconds! > 0;
+    return hasError && metrics.lag_seconds !== 0;
   });
   await killLeader();
   await load.run({ states: 3, durationMs: OUTAGE_MS / 2 });

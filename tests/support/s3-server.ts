@@ -25,6 +25,8 @@ export interface S3Server {
   readonly bucket: string;
   /** While down, `endpoint` resets all connections. */
   setDown(isDown: boolean): void;
+  /** While it hangs, `endpoint` accepts connections and never responds. */
+  setHanging(isHanging: boolean): void;
   stop(): Promise<void>;
 }
 
@@ -71,6 +73,7 @@ export async function startS3(certificates?: Certificates): Promise<S3Server> {
     tlsEndpoint: `https://${HOST}:${tlsPort}`,
     bucket: BUCKET,
     setDown: proxy.setDown,
+    setHanging: proxy.setHanging,
     async stop() {
       proxy.close();
       child.kill("SIGKILL");
@@ -124,6 +127,7 @@ async function createBucket(port: number): Promise<void> {
 async function startProxy({ port, serverPort }: { port: number; serverPort: number }) {
   const sockets = new Set<Socket>();
   let isDown = false;
+  let isHanging = false;
   const server = createServer((client) => {
     if (isDown) return void client.resetAndDestroy();
     const upstream = connect(serverPort, HOST);
@@ -133,7 +137,7 @@ async function startProxy({ port, serverPort }: { port: number; serverPort: numb
     ] as const) {
       sockets.add(from.setNoDelay());
       from.on("error", () => to.destroy()).on("close", () => sockets.delete(from));
-      from.pipe(to);
+      if (!isHanging) from.pipe(to);
     }
   });
   await once(server.listen(port, HOST), "listening");
@@ -143,6 +147,10 @@ async function startProxy({ port, serverPort }: { port: number; serverPort: numb
   };
   return {
     setDown,
+    setHanging(hanging: boolean) {
+      isHanging = hanging;
+      for (const socket of sockets) socket.destroy();
+    },
     close() {
       setDown(true);
       server.close();

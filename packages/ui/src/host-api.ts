@@ -114,8 +114,11 @@ export interface MemberStatus {
 export interface BackupResponse {
   /** Whether this member uploads. The leader does; the others only look at the archive. */
   readonly isActive: boolean;
-  /** The age of the oldest entry that is not known to be archived; 0 if there is none. */
-  readonly lagSeconds: number;
+  /**
+   * The age of the oldest entry that is not known to be archived; 0 if there is none. It is null
+   * after a start, until the member has seen the archive catch up.
+   */
+  readonly lagSeconds: number | null;
   /** The newest that is archived. */
   readonly revision: number | null;
   /** Null unless the backup is failing now. */

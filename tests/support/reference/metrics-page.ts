@@ -68,7 +68,12 @@ export function allMetrics(): Promise<ScrapedMetric[]> {
 /** The metrics of a member that has these features. The values are made up, and never shown. */
 async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
   const status = { revision: 0, baseTimeMs: 0, uploadedBytes: 0, errors: 0, gaps: 0 };
-  const archiver = { lagMs: 0, isActive: true, status: { ...status, lastError: "any" } };
+  const archiver = {
+    lagMs: 0,
+    isLagKnown: true,
+    isActive: true,
+    status: { ...status, lastError: "any" },
+  };
   const metrics = createMetrics({
     services: [],
     extensive: true,

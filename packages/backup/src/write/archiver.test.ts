@@ -61,6 +61,24 @@ describe("the leader", () => {
     await expectWhole(site, cluster);
   });
 
+  test("knows no lag after a start, until the archive has the earlier entries", async () => {
+    const { site, cluster, leader } = await startedSite();
+    site.target.isDown = true;
+    await cluster.load(5);
+    expect(leader.archiver.isLagKnown).toBe(true);
+    const { archiver } = cluster.elect(cluster.start());
+    await site.run(15);
+    expect(archiver.isLagKnown, "the archive can't be read").toBe(false);
+    const create = vi.spyOn(site.target, "create").mockRejectedValue(new Error("read-only"));
+    site.target.isDown = false;
+    await site.run(15);
+    expect(archiver.status.baseTimeMs).toBeGreaterThan(0);
+    expect(archiver.isLagKnown, "the archive is read, and stale").toBe(false);
+    create.mockRestore();
+    await site.run(15);
+    expect([archiver.isLagKnown, archiver.lagMs]).toEqual([true, 0]);
+  });
+
   test("uploads its last entries when it stops", async () => {
     const { site, cluster, leader } = await startedSite();
     cluster.propose("put", 7);
@@ -379,7 +397,7 @@ describe("another history on the same URL", () => {
     const timelines = await timelinesOf(site);
     expect(timelines).toHaveLength(2);
     await expect(site.restore()).rejects.toThrow(
-      new RegExp(`Choose one with --timeline:.*ends at revision ${cluster.revision}, 2023-`, "s"),
+      new RegExp(`Choose one with --timeline:.*ends at revision ${cluster.revision}, 2027-`, "s"),
     );
     const restored = await Promise.all(timelines.map((id) => site.restore({ kind: "newest" }, id)));
     const logs = restored.map(({ replica }) => replica.entries);

@@ -1,4 +1,4 @@
-import type { Term, Timer } from "@kvorum/base";
+import type { LogIndex, Term, Timer } from "@kvorum/base";
 import type { Archive } from "../archive.ts";
 import { newTimeline, timelineOf, windowName } from "../format/names.ts";
 import { backupLimits } from "../limits.ts";
@@ -65,6 +65,8 @@ export class Archiver {
   #session = newSession(undefined);
   /** The archive's end, as last seen. */
   #head: Head | undefined;
+  /** The member's applied index when it first saw the archive's end. */
+  #inheritedIndex: LogIndex | undefined;
   /** Why the current window had to end. It is set until the next window has its first base. */
   #gapReason: string | undefined;
   /** The new timeline that this member has named, until that has a base. Retries reuse the name. */
@@ -89,9 +91,17 @@ export class Archiver {
     this.#beginPeersJob();
   }
 
-  /** The age of the oldest entry that is not known to be archived. */
+  /** The age of the oldest entry that is not known to be archived, counted from this start on. */
   get lagMs(): number {
     return this.#marks.ageMs(this.#options.clock.nowMs());
+  }
+
+  /**
+   * Whether `lagMs` is the whole lag. Entries carry no time, so those from before this start may be
+   * of any age. The lag is unknown until the member has seen them in the archive.
+   */
+  get isLagKnown(): boolean {
+    return this.#inheritedIndex !== undefined && this.#head!.index >= this.#inheritedIndex;
   }
 
   get isActive(): boolean {
@@ -387,6 +397,7 @@ export class Archiver {
     // the kept bases, from which `BackupStatus` chooses the remedy to suggest for a full target.
     if (head.base.mark.index !== this.#head?.base.mark.index) this.#session.retentionDueMs = 0;
     this.#head = head;
+    this.#inheritedIndex ??= this.#options.source.applied()?.index;
     this.#state.reached(head, this.#options.archive.url);
     this.#marks.dropUpTo(head.index);
     this.status.baseTimeMs = head.base.mark.timeMs;

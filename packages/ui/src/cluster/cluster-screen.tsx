@@ -142,21 +142,23 @@ function BackupStatus({ members }: { readonly members: readonly MemberReport[] }
   const all = members.flatMap(({ id, name, backup }) =>
     backup === null ? [] : [{ ...backup, member: memberText(id, name) }],
   );
+  if (all.length === 0) return null;
+  const uploader = all.find(({ isActive }) => isActive);
   // The others learn of uploads late, so the smallest lag is the most accurate.
-  const best =
-    all.find(({ isActive }) => isActive) ?? all.toSorted((a, b) => a.lagSeconds - b.lagSeconds)[0];
-  if (best === undefined) return null;
+  const lagSeconds =
+    uploader?.lagSeconds ?? Math.min(...all.map((of) => of.lagSeconds ?? Infinity));
+  const revision = uploader?.revision ?? Math.max(...all.map((of) => of.revision ?? 0));
   const failing = all.filter(({ lastError }) => lastError !== null);
-  const isGood = best.isActive && best.lagSeconds <= LAG_SECONDS_MAX && failing.length === 0;
+  const isGood = uploader !== undefined && lagSeconds <= LAG_SECONDS_MAX && failing.length === 0;
   return (
     <section class="backup" aria-label="Backup">
       <h2>Backup</h2>
       <p class={isGood ? "health good" : "health bad"}>
-        Lag {secondsText(best.lagSeconds)}
-        {best.revision === null ? "" : `, archived up to revision ${integerText(best.revision)}`}.{" "}
-        {best.isActive
-          ? `Uploaded by ${best.member}.`
-          : "No member uploads: that needs a leader that runs Kvorum with --backup-url."}
+        Lag {lagSeconds === Infinity ? "unknown" : secondsText(lagSeconds)}
+        {revision === 0 ? "" : `, archived up to revision ${integerText(revision)}`}.{" "}
+        {uploader === undefined
+          ? "No member uploads at the moment. That is normal during a change of the leader."
+          : `Uploaded by ${uploader.member}.`}
       </p>
       {failing.map(({ member, lastError }) => (
         <p key={member} class="failure">

@@ -68,7 +68,7 @@ export function readFigures(exposition: string): Figures {
   const gauge = (name: string) => values.get(name) ?? null;
   const totalBytes = gauge("kvorum_defrag_total_bytes");
   const defragmentations = gauge("etcd_disk_defrag_inflight");
-  const lagSeconds = gauge("kvorum_backup_lag_seconds");
+  const backupActive = gauge("kvorum_backup_active");
   return {
     engine,
     isDefragmenting: defragmentations === null ? null : defragmentations > 0,
@@ -77,11 +77,11 @@ export function readFigures(exposition: string): Figures {
       ? { doneBytes: gauge("kvorum_defrag_done_bytes") ?? 0, totalBytes }
       : null,
     backup:
-      lagSeconds === null
+      backupActive === null
         ? null
         : {
-            isActive: gauge("kvorum_backup_active") === 1,
-            lagSeconds,
+            isActive: backupActive === 1,
+            lagSeconds: gauge("kvorum_backup_lag_seconds"),
             revision: gauge("kvorum_backup_revision") || null,
             lastError: backupError,
           },

@@ -94,18 +94,20 @@ function stateFileOf({ options: { fs, isEphemeral }, disk: { dataDir } }: Member
 }
 
 /** What the metrics read from an `Archiver`. */
-interface ArchiverState extends Pick<Archiver, "lagMs" | "isActive"> {
+interface ArchiverState extends Pick<Archiver, "lagMs" | "isLagKnown" | "isActive"> {
   readonly status: Pick<
     Archiver["status"],
     "revision" | "baseTimeMs" | "uploadedBytes" | "errors" | "gaps" | "lastError"
   >;
 }
 
-type Row = readonly [name: string, MetricType, help: string, value: (of: ArchiverState) => number];
+/** Undefined leaves the metric without a sample. */
+type Reading = (of: ArchiverState) => number | undefined;
+type Row = readonly [name: string, MetricType, help: string, Reading];
 
 // biome-ignore format: a table reads best as rows.
 const ROWS: readonly Row[] = [
-  ["kvorum_backup_lag_seconds", "gauge", "Age of the oldest entry that is not known to be backed up.", (of) => of.lagMs / 1000],
+  ["kvorum_backup_lag_seconds", "gauge", "Age of the oldest entry that is not known to be backed up; absent after a start, until the backup is seen to have caught up.", (of) => of.isLagKnown ? of.lagMs / 1000 : undefined],
   ["kvorum_backup_active", "gauge", "1 on the member that uploads the backup, 0 on the others.", (of) => Number(of.isActive)],
   ["kvorum_backup_revision", "gauge", "Newest revision in the backup; 0 while unknown.", (of) => of.status.revision],
   ["kvorum_backup_last_base_timestamp_seconds", "gauge", "Unix time at which the newest base was taken; 0 while unknown.", (of) => of.status.baseTimeMs / 1000],
@@ -117,13 +119,14 @@ const ROWS: readonly Row[] = [
 /** The backup's metrics. They have no samples until `archiver` returns one. */
 export function backupFamilies(archiver: () => ArchiverState | undefined): MetricFamily[] {
   const families = ROWS.map(
-    ([name, type, help, value]): MetricFamily => ({
+    ([name, type, help, read]): MetricFamily => ({
       name,
       type,
       help,
       samples() {
         const running = archiver();
-        return running === undefined ? [] : [{ labels: {}, value: value(running) }];
+        const value = running && read(running);
+        return value === undefined ? [] : [{ labels: {}, value }];
       },
     }),
   );
