@@ -1,17 +1,62 @@
 # Alerts for Prometheus. Name this file under rule_files; see docs/operations/monitor.md#alerts.
 #
-# No rule names a job or adds up several members. Each joins kvorum_cluster_info of the same target,
-# which leaves out other programs with the same metrics, and adds the label raft_cluster.
+# No rule names a job. Most join kvorum_cluster_info of the same target, which leaves out other
+# programs with the same metrics, and adds the label raft_cluster.
 groups:
   - name: kvorum-members
     rules:
+      # A member has no cluster id until it has joined and opened its store.
+      - record: kvorum:member_scraped:timestamp
+        expr: timestamp(kvorum_cluster_info) or ignoring (raft_cluster) timestamp(kvorum_serving)
+
+      # One series for each target, with its latest cluster id. It outlasts the target by a week.
+      - record: kvorum:member_last_scraped:timestamp
+        expr: topk without (raft_cluster) (1, last_over_time(kvorum:member_scraped:timestamp[7d]))
+
       - alert: KvorumMemberDown
-        expr: last_over_time(kvorum_cluster_info[7d]) and ignoring (raft_cluster) up == 0
+        expr: kvorum:member_last_scraped:timestamp and ignoring (raft_cluster) up == 0
         for: 3m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} can't be scraped."
           description: Run kvorumctl check cluster, and see docs/operations/recovery.md.
+
+      # All targets of a cluster have gone within the last day, or no member is scraped at all.
+      # If a new cluster id has appeared in the namespace since then, the cluster was restored.
+      - alert: KvorumClusterNotScraped
+        expr: |
+          (
+            max by (namespace, raft_cluster) (
+              kvorum:member_last_scraped:timestamp{raft_cluster!=""} > time() - 86400
+            )
+            unless on (namespace, raft_cluster) (
+              kvorum:member_last_scraped:timestamp and ignoring (raft_cluster) up
+            )
+            unless (
+              max by (namespace, raft_cluster) (kvorum:member_last_scraped:timestamp)
+              < on (namespace) group_left max by (namespace) (
+                min by (namespace, raft_cluster) (
+                  min_over_time(kvorum:member_scraped:timestamp{raft_cluster!=""}[1d])
+                )
+              )
+            )
+          ) or absent_over_time(kvorum:member_scraped:timestamp[1d])
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus scrapes no member of the cluster {{ $labels.raft_cluster }}."
+          description: See whether its members exist, and whether Prometheus discovers them.
+
+      # KvorumNoLeader and KvorumJoinUnfinished report the members that this leaves out.
+      - alert: KvorumNotServing
+        expr: |
+          kvorum:member_scraped:timestamp and ignoring (raft_cluster) kvorum_serving == 0
+          unless ignoring (raft_cluster) (etcd_server_has_leader == 0 or etcd_server_is_learner == 1)
+        for: 3m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} runs, but has not begun to serve clients."
+          description: Its /health and its log say what it waits for.
 
       # This also finds a member that is not scraped, or whose target has gone with it.
       - alert: KvorumPeerUnreachable
@@ -58,7 +103,7 @@ groups:
 
       - alert: KvorumMemberRestartsOften
         expr: |
-          last_over_time(kvorum_cluster_info[15m]) and ignoring (raft_cluster)
+          kvorum:member_last_scraped:timestamp and ignoring (raft_cluster)
           changes(process_start_time_seconds[15m]) > 3
         labels: { severity: warning }
         annotations:
@@ -78,15 +123,18 @@ groups:
           summary: "The store of {{ $labels.instance }} takes more than 85 % of its quota."
           description: Run kvorumctl du. Then compact, delete keys, or raise the quota.
 
+      # Every member reports the alarms of all members.
       - alert: KvorumAlarm
         expr: |
-          (etcd_debugging_server_alarms == 1)
-          * ignoring (raft_cluster, alarm_type, server_id)
-          group_left (raft_cluster) kvorum_cluster_info
+          max by (cluster, namespace, raft_cluster, alarm_type) (
+            (etcd_debugging_server_alarms == 1)
+            * ignoring (raft_cluster, alarm_type, server_id)
+            group_left (raft_cluster) kvorum_cluster_info
+          )
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "The alarm {{ $labels.alarm_type }} of member {{ $labels.server_id }} stops writes."
+          summary: "The alarm {{ $labels.alarm_type }} stops the writes of the cluster {{ $labels.raft_cluster }}."
           description: See docs/operations/maintenance.md for NOSPACE, docs/operations/recovery.md for CORRUPT.
 
       - alert: KvorumStoreCorrupt
@@ -131,18 +179,23 @@ groups:
           summary: "More than 1,000 writes wait at {{ $labels.instance }}."
           description: Run kvorumctl top, and see docs/operations/sizing.md#overload.
 
+      # A client usually cancels a call just before its deadline passes at the member, and the
+      # member's own timeout is Unavailable. Lock and Campaign wait for other clients.
       - alert: KvorumCallsTimeOut
         expr: |
           kvorum_cluster_info and ignoring (raft_cluster)
           sum without (grpc_code, grpc_method, grpc_service, grpc_type) (
-            rate(grpc_server_handled_total{grpc_type="unary", grpc_code="DeadlineExceeded"}[5m])
+            rate(grpc_server_handled_total{
+              grpc_type="unary", grpc_method!~"Lock|Campaign",
+              grpc_code=~"DeadlineExceeded|Canceled|Unavailable"
+            }[5m])
           ) / sum without (grpc_code, grpc_method, grpc_service, grpc_type) (
-            rate(grpc_server_handled_total{grpc_type="unary"}[5m])
+            rate(grpc_server_handled_total{grpc_type="unary", grpc_method!~"Lock|Campaign"}[5m])
           ) > 0.05
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "More than 5 % of the calls to {{ $labels.instance }} miss their deadline."
+          summary: "More than 5 % of the calls to {{ $labels.instance }} time out, or find it unavailable."
           description: See docs/operations/sizing.md#overload.
 
       - alert: KvorumSlowDisk
@@ -159,20 +212,27 @@ groups:
   - name: kvorum-outputs
     rules:
       # The lag that a follower reports normally varies up to about 12 seconds.
+      # After a start, a member reports none until it has seen the backup catch up.
       - alert: KvorumBackupBehind
         expr: |
-          kvorum_cluster_info and ignoring (raft_cluster, error)
-          (kvorum_backup_lag_seconds > 60 or kvorum_backup_last_error_info)
+          kvorum_cluster_info and ignoring (raft_cluster, error) (
+            kvorum_backup_lag_seconds > 60 or kvorum_backup_last_error_info
+            or (kvorum_backup_active unless kvorum_backup_lag_seconds)
+          )
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "The backup fails or is more than a minute behind, says {{ $labels.instance }}."
+          summary: "The backup fails, or is not known to be within a minute, says {{ $labels.instance }}."
           description: See docs/operations/backup.md#when-the-target-fails.
 
+      # increase() misses a gap from before the first scrape of a target, or of a restarted member.
       - alert: KvorumBackupGap
         expr: |
-          kvorum_cluster_info and ignoring (raft_cluster)
-          increase(kvorum_backup_gaps_total[1h]) > 0
+          kvorum_cluster_info and ignoring (raft_cluster) (
+            increase(kvorum_backup_gaps_total[1h]) > 0
+            or (kvorum_backup_gaps_total > 0 unless last_over_time(kvorum_backup_gaps_total[1d] offset 1h))
+            or (kvorum_backup_gaps_total > 0 and changes(process_start_time_seconds[1h]) > 0)
+          )
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has left a gap in the backup within the last hour."

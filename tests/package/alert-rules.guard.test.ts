@@ -25,11 +25,13 @@ const [ZERO, ONE, ABSENT] = [steady(0), steady(1), "_x30"];
 const briefly = (value: number, usual = 0) => `${usual}x18 ${value}x1`;
 const peer = (labels: string) => `kvorum_peer_info{Remote="b",${labels}}`;
 const active = 'etcd_network_active_peers{Local="a",Remote="b"}';
-const unary = (code: string) =>
-  `grpc_server_handled_total{grpc_type="unary",grpc_service="KV",grpc_method="Put",grpc_code="${code}"}`;
+const unary = (code: string, method = "Put") =>
+  `grpc_server_handled_total{grpc_type="unary",grpc_service="any",grpc_method="${method}",grpc_code="${code}"}`;
 const syncs = (le: string) => `etcd_disk_wal_fsync_duration_seconds_bucket{le="${le}"}`;
 
-const CASES: readonly (readonly [alert: string, ...inputs: Input[]])[] = [
+type Case = readonly [alert: string, ...inputs: Input[]];
+
+const CASES: readonly Case[] = [
   ["KvorumMemberDown", ["up", "1x9 0x20", briefly(0, 1)]],
   [
     "KvorumPeerUnreachable",
@@ -64,11 +66,16 @@ const CASES: readonly (readonly [alert: string, ...inputs: Input[]])[] = [
   ["KvorumPeerOfOtherHistory", ["kvorum_peers_of_other_history", ONE, ZERO]],
   ["KvorumPeerDiverged", ["kvorum_peers_diverged", ONE, ZERO]],
   ["KvorumOverloaded", ["etcd_server_proposals_pending", steady(2_000), briefly(2_000)]],
-  [
-    "KvorumCallsTimeOut",
-    [unary("DeadlineExceeded"), rising(10), rising(1)],
-    [unary("OK"), rising(90), rising(99)],
-  ],
+  ...["DeadlineExceeded", "Canceled", "Unavailable"].map(
+    (code): Case => [
+      "KvorumCallsTimeOut",
+      [unary(code), rising(10), rising(1)],
+      [unary("OK"), rising(90), rising(99)],
+      [unary(code, "Lock"), ZERO, rising(50)],
+      [unary(code, "Campaign"), ZERO, rising(50)],
+      [unary("OK", "Lock"), rising(500), ZERO],
+    ],
+  ),
   [
     "KvorumSlowDisk",
     [syncs("0.256"), rising(50), rising(100)],
@@ -77,7 +84,11 @@ const CASES: readonly (readonly [alert: string, ...inputs: Input[]])[] = [
   ],
   ["KvorumBackupBehind", ["kvorum_backup_lag_seconds", steady(90), steady(12)]],
   ["KvorumBackupBehind", ['kvorum_backup_last_error_info{error="full"}', ONE, ABSENT]],
-  ["KvorumBackupGap", ["kvorum_backup_gaps_total", "0x9 1x20", ONE]],
+  [
+    "KvorumBackupBehind",
+    ["kvorum_backup_active", ONE, ONE],
+    ["kvorum_backup_lag_seconds", "0x9 stale", "0x17 stale _ 0x10"],
+  ],
   [
     "KvorumAuditLinesDropped",
     ['kvorum_audit_lines_total{result="dropped"}', rising(1), ZERO],
@@ -89,19 +100,22 @@ const CASES: readonly (readonly [alert: string, ...inputs: Input[]])[] = [
  * Three targets have the same job and instance: a member in trouble, a sound member of another
  * cluster, and another program with the same trouble. Only the first may raise an alert.
  */
-function testOf([alert, ...inputs]: (typeof CASES)[number]) {
+function testOf([alert, ...inputs]: Case) {
   const at = (namespace: string, series: string, values: string) => {
     const [name, labels = ""] = series.split(/[{}]/);
     return { series: `${name}{job="j",instance="i",namespace="${namespace}",${labels}}`, values };
   };
   // The series of a member end when it goes down.
-  const info = alert === "KvorumMemberDown" ? "1x9 stale" : ONE;
+  const infoValues = alert === "KvorumMemberDown" ? "1x9 stale" : ONE;
   const firing = `{alertname="${alert}",raft_cluster="1",namespace="troubled"}`;
   return {
     name: alert,
     interval: "1m",
     input_series: [
-      at("troubled", 'kvorum_cluster_info{raft_cluster="1"}', info),
+      ...(alert === "KvorumMemberDown"
+        ? []
+        : ["troubled", "sound"].map((name) => at(name, "up", ONE))),
+      at("troubled", 'kvorum_cluster_info{raft_cluster="1"}', infoValues),
       at("sound", 'kvorum_cluster_info{raft_cluster="2"}', ONE),
       ...inputs.flatMap(([series, troubled, sound]) => [
         at("troubled", series, troubled),
@@ -119,19 +133,88 @@ function testOf([alert, ...inputs]: (typeof CASES)[number]) {
   };
 }
 
+/** Values for three hours, one a minute. Changes are at minute 150, and alerts are read at 170. */
+const [ALWAYS, UNTIL, FROM] = ["1x180", "1x149 stale", "_x150 1x30"];
+const DOWN = "1x149 0x30";
+
+type Target = Readonly<Record<string, string>>;
+
+const info = (id: string) => `kvorum_cluster_info{raft_cluster="${id}"}`;
+const member = (id: string, values = ALWAYS): Target => ({ up: values, [info(id)]: values });
+const noSpace = (id: string) =>
+  `etcd_debugging_server_alarms{alarm_type="NOSPACE",server_id="${id}"}`;
+const alarmed = {
+  ...member("1"),
+  [noSpace("a")]: FROM,
+  [noSpace("b")]: FROM,
+  [noSpace("c")]: FROM,
+};
+const waiting = { up: ALWAYS, kvorum_serving: "0x180" };
+const gaps = (values: string) => ({ ...member("1"), kvorum_backup_gaps_total: values });
+
+/** What happens to some targets, and every alert that then fires, with its cluster id. */
+// biome-ignore format: a table reads best as rows.
+const SCENARIOS: readonly (readonly [name: string, targets: Target[], ...alerts: string[]])[] = [
+  ["members wait to join", [waiting], "KvorumNotServing"],
+  ["a member that waited goes down", [{ up: DOWN, kvorum_serving: "0x149 stale" }], "KvorumMemberDown"],
+  ["a member waits after its disk was lost", [{ ...waiting, [info("1")]: UNTIL }], "KvorumNotServing"],
+  ["a restored member waits for its clock", [{ ...waiting, ...member("1"), etcd_server_has_leader: ALWAYS }], "KvorumNotServing 1"],
+  ["a member starts without a quorum", [{ ...waiting, ...member("1"), etcd_server_has_leader: "0x180" }], "KvorumNoLeader 1"],
+  ["a new learner catches up", [{ ...waiting, ...member("1"), etcd_server_is_learner: ALWAYS }]],
+  ["no member has ever been scraped", [{ up: "0x180" }], "KvorumClusterNotScraped"],
+  ["all targets vanish", [member("1", UNTIL), member("1", UNTIL)], "KvorumClusterNotScraped 1"],
+  ["one of two clusters vanishes", [member("1", UNTIL), member("2")], "KvorumClusterNotScraped 1"],
+  ["a member gets another address", [member("1", UNTIL), member("1", FROM)]],
+  ["a cluster is restored at other addresses", [member("1", UNTIL), member("2", FROM)]],
+  ["a cluster is restored on fewer machines", [member("1", UNTIL), { up: ALWAYS, [info("1")]: UNTIL, [info("2")]: FROM }]],
+  ["a member goes down after a restore", [{ up: DOWN, [info("2")]: "1x99 stale", [info("1")]: "_x100 1x49 stale" }], "KvorumMemberDown 1"],
+  ["three members each know three alarms", [alarmed, alarmed, alarmed], "KvorumAlarm 1"],
+  ["the backup gets a gap", [gaps("0x149 1x30")], "KvorumBackupGap 1"],
+  ["it has one at the first scrape", [gaps(FROM)], "KvorumBackupGap 1"],
+  ["it gets another at a restart", [{ ...gaps(ALWAYS), process_start_time_seconds: "0x149 9000x30" }], "KvorumBackupGap 1"],
+  ["its gap is old", [gaps(ALWAYS)]],
+  ["its gap is old, and some scrapes failed", [gaps("1x99 stale _x19 1x60")]],
+];
+
+function testOfScenario([name, targets, ...alerts]: (typeof SCENARIOS)[number]) {
+  const inputs = targets.flatMap((target, i) =>
+    Object.entries(target).map(([series, values]) => {
+      const [metric, labels = ""] = series.split(/[{}]/);
+      return { series: `${metric}{job="j",instance="${i}",${labels}}`, values };
+    }),
+  );
+  const samples = alerts.map((alert) => {
+    const [alertname, id] = alert.split(" ");
+    return { labels: `{alertname="${alertname}",${id ? `raft_cluster="${id}"` : ""}}`, value: 1 };
+  });
+  const expr = 'count by (alertname, raft_cluster) (ALERTS{alertstate="firing"})';
+  return {
+    name,
+    interval: "1m",
+    input_series: inputs,
+    promql_expr_test: [{ expr, eval_time: "170m", exp_samples: samples }],
+  };
+}
+
 function promtool(...args: string[]): void {
   const { status, stdout, stderr } = spawnSync("promtool", args, { encoding: "utf8" });
   expect(status, stdout + stderr).toBe(0);
 }
 
 testUnless(whyNoPrometheus())("each alert fires for a member in trouble, and for no other", () => {
-  expect(new Set(CASES.map(([alert]) => alert))).toEqual(
+  const inScenarios = SCENARIOS.flatMap(([, , ...alerts]) => alerts.map((a) => a.split(" ")[0]));
+  expect(new Set([...CASES.map(([alert]) => alert), ...inScenarios])).toEqual(
     new Set(alertQueries().map(({ name }) => name)),
   );
   promtool("check", "rules", RULES_FILE);
   const file = join(scratchDirectory("rules"), "tests.yaml");
-  writeFileSync(file, stringify({ rule_files: [RULES_FILE], tests: CASES.map(testOf) }));
-  promtool("test", "rules", file);
+  for (const run of [
+    { evaluation_interval: "1m", tests: CASES.map(testOf) },
+    { evaluation_interval: "5m", tests: SCENARIOS.map(testOfScenario) },
+  ]) {
+    writeFileSync(file, stringify({ rule_files: [RULES_FILE], ...run }));
+    promtool("test", "rules", file);
+  }
 });
 
 test("the rules and the dashboard name no job, and only metrics that a member has", async () => {

@@ -26,10 +26,12 @@ export interface Query {
 }
 
 export function alertQueries(): Query[] {
-  const groups: { rules: { alert: string; expr: string }[] }[] = parse(
+  const groups: { rules: { alert?: string; expr: string }[] }[] = parse(
     readFileSync(RULES_FILE, "utf8"),
   ).groups;
-  return groups.flatMap(({ rules }) => rules.map(({ alert, expr }) => ({ name: alert, expr })));
+  return groups.flatMap(({ rules }) =>
+    rules.flatMap(({ alert, expr }) => (alert ? { name: alert, expr } : [])),
+  );
 }
 
 /** With Grafana's variables in them. */

@@ -33,7 +33,13 @@ async function start(onFirst?: () => void) {
   const clock = new HeldClock();
   const served: string[] = [];
   let ended = 0;
-  const observer: CallObserver = { ended: () => ended++, received: () => {}, sent: () => {} };
+  const dropped: number[] = [];
+  const observer: CallObserver = {
+    ended: () => ended++,
+    dropped: (code) => dropped.push(code),
+    received: () => {},
+    sent: () => {},
+  };
   const work: Method = {
     kind: "unary",
     observer,
@@ -45,7 +51,7 @@ async function start(onFirst?: () => void) {
   };
   const methods = new Map([["/test.Echo/Work", work]]);
   harness = await startHarness({ clock, methods, limits: { readTurnBytesMin: 0 } });
-  return { clock, served, endedCalls: () => ended };
+  return { clock, served, dropped, endedCalls: () => ended };
 }
 
 const request = (id: number, text: string, timeout: string): Buffer =>
@@ -79,12 +85,13 @@ test("a client with one call is served while another one's thousands wait", asyn
 });
 
 test("calls whose deadline passed before their turn came get a response without work", async () => {
-  const { served, endedCalls } = await start();
+  const { served, dropped, endedCalls } = await start();
   const client = await RawClient.handshake(harness.port);
   client.send(flood("100m"));
   expect((await client.trailers(LAST)).get("grpc-status")).toBe("4");
   expect(served.length).toBeLessThan(0.75 * CALLS);
   expect(endedCalls(), "an observer is told of what was begun").toBe(served.length);
+  expect(dropped).toEqual(Array(CALLS - served.length).fill(4));
   client.close();
 });
 

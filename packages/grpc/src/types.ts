@@ -246,6 +246,8 @@ export interface CallObserver {
    * @param message the status message; empty for OK, and if the client has gone
    */
   ended(call: UnaryCall | StreamCall, code: StatusCode, message: string): void;
+  /** A unary call was cancelled, or its deadline passed, before its handler was called. */
+  dropped?(code: StatusCode): void;
   /** A stream's handler is given a message of the client. */
   received(call: StreamCall, message: Buffer): void;
   /** A stream's handler sent this many messages. */

@@ -386,6 +386,7 @@ export class Stream
     if (this.ended || this.cancelled) return;
     this.#tellCancelled();
     if (this.begun) this.head.method?.observer?.ended(this, code, "");
+    else this.head.method?.observer?.dropped?.(code);
   }
 
   #sent(bytes: number): void {

@@ -70,6 +70,7 @@ export class NodePorts {
   readonly #connectionLimit: ConnectionLimit;
   readonly #starting: StartingHandler;
   #servesPeers = false;
+  #servesClients = false;
   #metricsHandler: HttpHandler | undefined;
 
   /** @throws StartError naming the address; no port stays bound then */
@@ -105,6 +106,10 @@ export class NodePorts {
     this.#connectionLimit = bound.connectionLimit;
     this.#starting = new StartingHandler(() => options.repair.running?.inbox);
     if (options.config.featureGates.InitialCorruptCheck) this.#servePeers(this.#starting.handle);
+  }
+
+  get servesClients(): boolean {
+    return this.#servesClients;
   }
 
   get hasSpareDescriptors(): boolean {
@@ -208,6 +213,7 @@ export class NodePorts {
         logger.info(SERVING[kind], { traffic: serves, address: listener.address });
       }
     }
+    this.#servesClients = true;
     repair.resume(handler);
   }
 

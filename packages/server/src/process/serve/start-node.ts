@@ -108,7 +108,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     featureGates: config.featureGates,
     clock: nodeClock,
     families: backup?.families,
-    stats: () => (member === undefined ? {} : statsOf(member)),
+    stats: () => ({ ...(member && statsOf(member)), isServing: Number(ports.servesClients) }),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets, clientMemory)),
     facts: () => factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
   });

@@ -13,6 +13,8 @@ export interface MethodObserver {
   received(): void;
   sent(count: number): void;
   ended(code: StatusCode, tookMs: number): void;
+  /** The call ended before it had begun, as most do that time out under overload. */
+  dropped(code: StatusCode): void;
 }
 
 export interface CallMetricsOptions {
@@ -57,6 +59,11 @@ export class CallMetrics {
           if (kind === "unary") counters.messagesReceived++;
         }
         this.#countVersion(kind, clientVersion);
+      },
+      dropped: (code) => {
+        if (counters === undefined) return;
+        counters.started++;
+        counters.handled[code]!++;
       },
       received: () => {
         if (counters !== undefined) counters.messagesReceived++;

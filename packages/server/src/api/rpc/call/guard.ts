@@ -155,6 +155,7 @@ function observerOf(
       recordOf(call)?.received(message);
     },
     sent: counters.sent,
+    dropped: counters.dropped,
     sentBytes: (call, bytes) => recordOf(call)?.sent(bytes),
     ended: (call, code, message) => {
       if (kind === "stream") standing.openStreams.delete(call as StreamCall);
