@@ -23,7 +23,7 @@ test("a write whose client has gone gets one line, once its outcome is known", (
   record.applied(done);
   expect(parsed()).toEqual([
     {
-      time: "2023-11-14T22:13:20.000Z",
+      time: "2027-01-15T08:00:00.000Z",
       user: "ann",
       address: "10.0.0.1:7",
       method: "KV/Put",
