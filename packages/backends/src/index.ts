@@ -52,3 +52,4 @@ export { reserveSpace } from "./shared/os/reserve-space.ts";
 export { openRemains } from "./shared/remains/open-remains.ts";
 export { batchBytes, packedOf } from "./shared/scan/packed-batch.ts";
 export { yieldToEvents } from "./shared/scan/scan-batch.ts";
+export { parseSize } from "./shared/settings/read-settings.ts";

@@ -61,6 +61,17 @@ export interface UsageResponse {
   /** The tombstones that the header's revision wrote. Only a compaction at a later one frees them. */
   retainedTombstones: number;
   retainedBytes: number;
+  /** This member's limits on prefixes that overlap the request's, if the caller may read all of them. */
+  limits: PrefixLimit[];
+}
+
+/** One limit of --limits-file. */
+export interface PrefixLimit {
+  prefix: Uint8Array;
+  /** "bytes" or "keys" */
+  unit: string;
+  max: number;
+  used: number;
 }
 
 export interface TrafficRequest {
@@ -103,7 +114,19 @@ export interface TrafficResponse {
   /** Some rows are estimates, from a sample or because the tables were full. */
   approximate: boolean;
   /** Reads with the metadata "kvorum-console: 1", and calls of Traffic. Not part of the other rows. */
-  console: TrafficRow | undefined;
+  console:
+    | TrafficRow
+    | undefined;
+  /** The clients that the rates of --limits-file have slowed in the last minute, most refusals first. */
+  slowed: SlowedClient[];
+}
+
+export interface SlowedClient {
+  /** Its user, else its certificate's name, else its address. */
+  client: string;
+  /** Calls that had to wait, and calls that were refused, at once or after a wait. */
+  delayed: number;
+  refused: number;
 }
 
 export interface KeyHistoryRequest {
@@ -399,6 +422,7 @@ function createBaseUsageResponse(): UsageResponse {
     partial: false,
     retainedTombstones: 0,
     retainedBytes: 0,
+    limits: [],
   };
 }
 
@@ -438,6 +462,9 @@ export const UsageResponse: MessageFns<UsageResponse> = {
     }
     if (message.retainedBytes !== 0) {
       writeNumber(writer.uint32(80), "int64", message.retainedBytes);
+    }
+    for (const v of message.limits) {
+      PrefixLimit.encode(v!, writer.uint32(90).fork()).join();
     }
     return writer;
   },
@@ -535,6 +562,14 @@ export const UsageResponse: MessageFns<UsageResponse> = {
             message.retainedBytes = readNumber(reader, "int64");
             continue;
           }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.limits.push(PrefixLimit.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -568,6 +603,98 @@ export const UsageResponse: MessageFns<UsageResponse> = {
     message.partial = object.partial ?? false;
     message.retainedTombstones = object.retainedTombstones ?? 0;
     message.retainedBytes = object.retainedBytes ?? 0;
+    message.limits = object.limits?.map((e) => PrefixLimit.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBasePrefixLimit(): PrefixLimit {
+  return { prefix: NO_BYTES, unit: "", max: 0, used: 0 };
+}
+
+export const PrefixLimit: MessageFns<PrefixLimit> = {
+  encode(message: PrefixLimit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.prefix.length !== 0) {
+      writer.uint32(10).bytes(message.prefix);
+    }
+    if (message.unit !== "") {
+      writer.uint32(18).string(message.unit);
+    }
+    if (message.max !== 0) {
+      writeNumber(writer.uint32(24), "int64", message.max);
+    }
+    if (message.used !== 0) {
+      writeNumber(writer.uint32(32), "int64", message.used);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PrefixLimit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePrefixLimit();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.prefix = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.unit = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.max = readNumber(reader, "int64");
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.used = readNumber(reader, "int64");
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<PrefixLimit>): PrefixLimit {
+    return PrefixLimit.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<PrefixLimit>): PrefixLimit {
+    const message = createBasePrefixLimit();
+    message.prefix = object.prefix ?? NO_BYTES;
+    message.unit = object.unit ?? "";
+    message.max = object.max ?? 0;
+    message.used = object.used ?? 0;
     return message;
   },
 };
@@ -811,6 +938,7 @@ function createBaseTrafficResponse(): TrafficResponse {
     prefixes: [],
     approximate: false,
     console: undefined,
+    slowed: [],
   };
 }
 
@@ -839,6 +967,9 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
     }
     if (message.console !== undefined) {
       TrafficRow.encode(message.console, writer.uint32(66).fork()).join();
+    }
+    for (const v of message.slowed) {
+      SlowedClient.encode(v!, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -920,6 +1051,14 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
             message.console = TrafficRow.decode(reader, reader.uint32());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.slowed.push(SlowedClient.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -951,6 +1090,86 @@ export const TrafficResponse: MessageFns<TrafficResponse> = {
     message.console = (object.console !== undefined && object.console !== null)
       ? TrafficRow.fromPartial(object.console)
       : undefined;
+    message.slowed = object.slowed?.map((e) => SlowedClient.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseSlowedClient(): SlowedClient {
+  return { client: "", delayed: 0, refused: 0 };
+}
+
+export const SlowedClient: MessageFns<SlowedClient> = {
+  encode(message: SlowedClient, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.client !== "") {
+      writer.uint32(10).string(message.client);
+    }
+    if (message.delayed !== 0) {
+      writeNumber(writer.uint32(16), "int64", message.delayed);
+    }
+    if (message.refused !== 0) {
+      writeNumber(writer.uint32(24), "int64", message.refused);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SlowedClient {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSlowedClient();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.client = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.delayed = readNumber(reader, "int64");
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.refused = readNumber(reader, "int64");
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SlowedClient>): SlowedClient {
+    return SlowedClient.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SlowedClient>): SlowedClient {
+    const message = createBaseSlowedClient();
+    message.client = object.client ?? "";
+    message.delayed = object.delayed ?? 0;
+    message.refused = object.refused ?? 0;
     return message;
   },
 };

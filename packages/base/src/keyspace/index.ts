@@ -13,6 +13,7 @@ export {
   type RevertStore,
   type RevertWrite,
 } from "./revert.ts";
+export { type Slowed, sumSlowed } from "./slowed-sum.ts";
 export {
   BYTES_PER_REQUEST,
   isRemainder,

@@ -8,6 +8,7 @@ import type { Clock } from "../clock.ts";
  */
 const QUEUES = [
   "connections", // new connections, for a file descriptor
+  "client_rates", // calls, for their client's rates in --limits-file
   "proposals", // writes, for earlier ones to be applied
   "reads", // long reads, for their turn on the event loop
   "key_reads", // gets, for the disk

@@ -77,6 +77,11 @@ export function readSettings<Settings extends SettingsDeclaration>(
   return values as SettingValues<Settings>;
 }
 
+/** The bytes of a size such as "64MB" or "2 GiB"; undefined for any other text. */
+export function parseSize(text: string): number | undefined {
+  return readAs("size", text) as number | undefined;
+}
+
 /** Whether a setting takes any text, and so may hold a secret. */
 export function isFreeText(setting: Setting): boolean {
   return !isChoice(setting) && kindOf(setting) === "text";

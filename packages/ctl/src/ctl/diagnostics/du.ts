@@ -1,4 +1,4 @@
-import { mvccpb } from "@kvorum/api";
+import { type kvorumpb, mvccpb } from "@kvorum/api";
 import { bytesToLatin1, humanBytes, latin1ToBytes } from "@kvorum/base";
 import { type PrefixUsage, readKeys, type Usage, UsageTally } from "@kvorum/base/keyspace";
 import type { ResponseHeader } from "@kvorum/client";
@@ -33,6 +33,8 @@ interface Found extends Usage {
   /** The part of the past revisions that a compaction at the header's revision keeps. */
   readonly retainedTombstones: number;
   readonly retainedBytes: number;
+  /** From the --limits-file of the member that responded. */
+  readonly limits: readonly kvorumpb.PrefixLimit[];
 }
 
 export const du = ctlVerb({
@@ -101,7 +103,7 @@ async function liveUsage(context: CtlContext, { prefix, depth, limit }: Query): 
     throw new CtlError("error", `${text}: try again, or give a longer prefix`, { cause });
   }
   const noPastRevisions = { compactRevision: undefined, retainedTombstones: 0, retainedBytes: 0 };
-  return { header, ...tally.end(), partial: false, ...noPastRevisions };
+  return { header, ...tally.end(), partial: false, limits: [], ...noPastRevisions };
 }
 
 function printUsage(report: Report, found: Found): void {
@@ -123,6 +125,7 @@ function printUsage(report: Report, found: Found): void {
   if (others.revisions > 0) rows.push(group(others, "(all others)"));
   rows.push(group(total, `(total at revision ${header.revision})`));
   report.columns({ head: ["share", "keys", "live", "history", "prefix"], rows });
+  printLimits(report, found);
   const lists = {
     "largest keys": found.largestKeys,
     "most rewritten keys": found.mostRewrittenKeys,
@@ -149,6 +152,19 @@ function printUsage(report: Report, found: Found): void {
   if (hasPastRevisions) report.line(compactionText(found));
   else report.line("This server reports no history, so only live keys are counted.");
   if (found.partial) report.line("Only the keys that you may read are counted.");
+}
+
+function printLimits(report: Report, { limits }: Found): void {
+  if (limits.length === 0) return;
+  const rows = limits.map(({ prefix, unit, max, used }) => [
+    max === 0 ? "-" : `${Math.floor((100 * used) / max)}%`,
+    ...[used, max].map((amount) =>
+      unit === "bytes" ? humanBytes(amount) : counted(amount, "key"),
+    ),
+    report.text(prefix),
+  ]);
+  report.line();
+  report.columns({ head: ["full", "live", "limit", "limited prefix"], rows });
 }
 
 function compactionText(found: Found): string {
@@ -186,5 +202,6 @@ function usageJson(report: Report, found: Found): GoJson {
     retained_tombstones: ifReported(found.retainedTombstones),
     retained_bytes: ifReported(found.retainedBytes),
     partial: found.partial,
+    limits: found.limits.length === 0 ? undefined : found.limits.map((limit) => ({ ...limit })),
   };
 }

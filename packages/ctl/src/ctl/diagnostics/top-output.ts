@@ -31,6 +31,15 @@ export function printTop(report: Report, sum: TrafficSum, members: readonly Memb
     const { address, user } = clientOf(name);
     return user === "" ? escaped(address) : `${escaped(address)} ${report.text(utf8(user))}`;
   });
+  if (sum.slowed.length > 0) {
+    const rows = sum.slowed.map(({ client, delayed, refused }) => [
+      `${delayed}`,
+      `${refused}`,
+      report.text(utf8(client)),
+    ]);
+    report.line();
+    report.columns({ head: ["delayed", "refused", "slowed client"], rows });
+  }
   list("method", sum.methods, escaped);
   const prefixes = sum.prefixes.rows.map(([name]) => name);
   list("prefix", sum.prefixes, (name) => {
@@ -63,6 +72,7 @@ export function topJson(sum: TrafficSum, members: readonly MemberTraffic[]): str
     total: countsJson(sum.total),
     console: countsJson(sum.console),
     clients: list(sum.clients, clientOf),
+    slowed: sum.slowed.length === 0 ? undefined : sum.slowed,
     methods: list(sum.methods, (method) => ({ method })),
     prefixes: list(sum.prefixes, (name) => {
       const bytes = latin1ToBytes(name);

@@ -1,5 +1,7 @@
 import {
+  type Slowed,
   sumCounts,
+  sumSlowed,
   sumTrafficRows,
   TRAFFIC_COUNTS,
   type TrafficCounts,
@@ -26,6 +28,8 @@ export interface TrafficSum {
   readonly methods: TopList;
   /** Named with one character per byte. */
   readonly prefixes: TopList;
+  /** The clients that the rates of --limits-file have slowed. */
+  readonly slowed: readonly Slowed[];
 }
 
 export function sumTraffic(members: readonly MemberTraffic[], limit: number): TrafficSum {
@@ -52,5 +56,6 @@ export function sumTraffic(members: readonly MemberTraffic[], limit: number): Tr
     clients: list("clients", ({ address, user }) => `${address} ${user}`),
     methods: list("methods", ({ method }) => method),
     prefixes: list("prefixes", ({ prefix }) => Buffer.from(prefix).toString("latin1")),
+    slowed: sumSlowed(all.flatMap(({ slowed }) => slowed)).slice(0, limit),
   };
 }

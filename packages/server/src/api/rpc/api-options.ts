@@ -1,6 +1,7 @@
 import type { TransportLimits } from "@kvorum/grpc";
 import type { ReplicationOptions } from "../../replication/replication-options.ts";
 import type { ClientMemory } from "../../shared/admission/client-memory.ts";
+import type { UsageLimitsOptions } from "./limits/usage-limits.ts";
 
 /** What a member admits with its memory. None of it concerns entries, which must always apply. */
 export interface MemoryLimits {
@@ -21,6 +22,8 @@ export interface ApiOptions extends ReplicationOptions {
   readonly memoryLimits?: MemoryLimits;
   /** Shared with the listeners. Absent: no limit. */
   readonly clientMemory?: ClientMemory;
+  /** --limits-file */
+  readonly limitsFile?: UsageLimitsOptions["file"] | undefined;
   readonly watchProgressIntervalMs: number;
 
   readonly concurrentStreamsMax: number;

@@ -22,7 +22,7 @@ import { CallLimits } from "./call/call-limits.ts";
 import { CallMetrics } from "./call/call-metrics.ts";
 import { applyCallRules } from "./call/call-rules.ts";
 import { ClientShares } from "./call/client-shares.ts";
-import { guardMethods } from "./call/guard.ts";
+import { type GuardOptions, guardMethods } from "./call/guard.ts";
 import { Identities } from "./call/identities.ts";
 import type { OpenStreams } from "./call/open-streams.ts";
 import { ClusterService } from "./cluster.ts";
@@ -32,6 +32,8 @@ import { LockService } from "./concurrency/lock.ts";
 import { healthMethods } from "./health.ts";
 import { KvService, type KvServiceOptions } from "./kv/kv.ts";
 import { LeaseService } from "./lease/lease.ts";
+import { LimitedProposer } from "./limits/limited-proposer.ts";
+import { UsageLimits } from "./limits/usage-limits.ts";
 import { MaintenanceService, type StatusFacts } from "./maintenance.ts";
 import { Responder } from "./response/responder.ts";
 import type { SnapshotSource } from "./snapshot.ts";
@@ -66,6 +68,7 @@ export interface ServicesOptions {
   readonly diagnostics: (parts: {
     readonly identities: Identities;
     readonly responder: Responder;
+    readonly limits: UsageLimits | undefined;
   }) => [string, Method][];
 }
 
@@ -75,6 +78,9 @@ export interface WiredServices {
   readonly inProcess: InProcessServer;
   /** Calls the same methods without the guard, for services that are built on them. */
   readonly local: LocalClient;
+  readonly shares: ClientShares;
+  /** Undefined without --limits-file. */
+  readonly limits: UsageLimits | undefined;
 }
 
 const NO_LIMITS: MemoryLimits = {
@@ -106,9 +112,10 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const { listItemsMax, authBytesMax } = member.memoryLimits ?? NO_LIMITS;
   const memory = member.clientMemory ?? new ClientMemory(Number.POSITIVE_INFINITY, member);
   const callLimits = new CallLimits(listItemsMax, memory, hook);
-  const shares = new ClientShares({ memory, opened, hook });
+  const admission = wireAdmission(options, memory);
+  const { shares } = admission;
   const services = [
-    ...keyServices(options, { identities, responder, readQueue, callLimits }, shares),
+    ...keyServices(options, { identities, responder, readQueue, callLimits }, admission),
     new WatchService({
       auth,
       identities,
@@ -139,11 +146,24 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const methods = applyCallRules(
     services
       .flatMap((service) => service.methods())
-      .concat(options.diagnostics({ identities, responder })),
+      .concat(options.diagnostics({ identities, responder, limits: admission.limits })),
     { auth, identities, reads, hasLeader: () => consensus.node.leader !== 0n },
   );
   const local = new LocalClient({ methods: new Map(methods), clock: member.clock, hook });
-  return { ...serve([...methods, ...healthMethods()], options, callLimits), local };
+  const guarded = { limits: callLimits, rates: admission.limits?.rates };
+  return { ...serve([...methods, ...healthMethods()], options, guarded), ...admission, local };
+}
+
+type Admission = Pick<WiredServices, "shares" | "limits">;
+
+/** The counts of what each client holds, and the limits of --limits-file. */
+function wireAdmission({ member, opened, hook }: ServicesOptions, memory: ClientMemory): Admission {
+  const file = member.limitsFile;
+  const limits =
+    file &&
+    new UsageLimits({ ...member, file, opened, hook, holdersOf: (kind) => shares.holdersOf(kind) });
+  const shares: ClientShares = new ClientShares({ memory, opened, hook, limits: limits?.clients });
+  return { shares, limits };
 }
 
 function maintenanceService(options: ServicesOptions, responder: Responder): MaintenanceService {
@@ -176,7 +196,7 @@ function keyServices(
     readQueue,
     callLimits,
   }: Pick<KvServiceOptions, "identities" | "responder" | "readQueue" | "callLimits">,
-  shares: ClientShares,
+  { shares, limits: usageLimits }: Admission,
 ): readonly [KvService, LeaseService, LockService, ElectionService] {
   const { member, opened, consensus, ids, quota, onQuotaExceeded } = options;
   const { proposer, reads } = consensus;
@@ -188,6 +208,9 @@ function keyServices(
     refusals,
     opened,
     proposer,
+    limitedProposer:
+      usageLimits &&
+      new LimitedProposer({ limits: usageLimits.prefixes, proposer, reads, refusals }),
     reads,
     quota,
     responder,
@@ -219,13 +242,13 @@ function keyServices(
 function serve(
   methods: Iterable<[string, Method]>,
   { member, consensus, openStreams, hook }: ServicesOptions,
-  callLimits: CallLimits,
+  guard: Pick<GuardOptions, "limits" | "rates">,
 ): Pick<WiredServices, "grpc" | "gateway" | "inProcess"> {
   const { clock, logger, metrics } = member;
   const guarded = guardMethods(methods, {
     clock,
     hook,
-    limits: callLimits,
+    ...guard,
     calls: new CallMetrics({ metrics }),
     standing: {
       isLearner: () => consensus.node.isLearner,

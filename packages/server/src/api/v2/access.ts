@@ -18,8 +18,15 @@ export interface V2Access {
   readonly isAudited: boolean;
   /** All of these reject with an ApiError. */
   range(request: Partial<etcdserverpb.RangeRequest>): Promise<etcdserverpb.RangeResponse>;
-  /** @param waiter once it is cancelled, the txn is dropped, unless a leader already has it */
-  txn(request: etcdserverpb.TxnRequest, waiter?: Waiter): Promise<etcdserverpb.TxnResponse>;
+  /**
+   * @param waiter once it is cancelled, the txn is dropped, unless a leader already has it
+   * @param options.isRemoval it only removes nodes, so no prefix's limit may refuse it
+   */
+  txn(
+    request: etcdserverpb.TxnRequest,
+    waiter?: Waiter,
+    options?: { readonly isRemoval: boolean },
+  ): Promise<etcdserverpb.TxnResponse>;
   /** As this member knows them; `linearizable`: with every change that was acknowledged. */
   members(options?: { readonly linearizable: boolean }): Promise<readonly etcdserverpb.Member[]>;
   addMember(peerUrls: readonly string[]): Promise<etcdserverpb.Member>;
@@ -39,6 +46,10 @@ export interface V2Access {
 export interface V2Call {
   /** Makes its writes in the client's name. */
   readonly access: V2Access;
+  /** Waits for the client's rates. @throws ApiError tooManyRequests */
+  admit(requestBytes: number): Promise<void> | undefined;
+  /** @throws ApiError if the client may not have another watch */
+  admitWatch(): void;
   sent(status: number, bytes: number): void;
   /** The request has become a watch, which lasts until `watchEnded`. */
   watches(): void;

@@ -1,5 +1,6 @@
 import { ApiError, apiError, apiErrorName } from "@kvorum/api";
 import { type Clock, Semaphore, type Timer, type Waiter } from "@kvorum/base";
+import { Status } from "@kvorum/grpc";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { V2Access } from "./access.ts";
 import { Batch, type BatchLimits } from "./batch.ts";
@@ -118,10 +119,16 @@ export class Changes {
     let outcomes = new Map<Change, V2Event | V2Error>();
     try {
       await this.#fairness.yieldTurn();
-      const candidates = this.#candidatesWith(first);
-      await this.#commit((batch) => {
-        outcomes = this.#decide(batch, candidates);
-        return this.#writeOf(outcomes);
+      const commit = (candidates: readonly Change[]) =>
+        this.#commit((batch) => {
+          outcomes = this.#decide(batch, candidates);
+          return this.#writeOf(outcomes);
+        });
+      await commit(this.#candidatesWith(first)).catch((error: unknown) => {
+        // A prefix's limit refuses the whole transaction, but may concern only another change.
+        const isOfLimit = error instanceof ApiError && error.code === Status.RESOURCE_EXHAUSTED;
+        if (!isOfLimit || outcomes.size === 1) throw error;
+        return commit([first]);
       });
       for (const [change, outcome] of outcomes) {
         this.#dequeue(change);
@@ -218,8 +225,9 @@ export class Changes {
         continue;
       }
       const sentMs = clock.nowMs();
+      const isRemoval = events.every(({ action }) => REMOVALS.has(action));
       const response = await access
-        .txn(this.#fairness.added(batch.txn(lastJump), attempt), waiter)
+        .txn(this.#fairness.added(batch.txn(lastJump), attempt), waiter, { isRemoval })
         .catch((error: unknown) => {
           if (!waiter?.cancelled || !wasDropped(error)) throw error;
         });
@@ -298,6 +306,8 @@ export class Changes {
     return due.length === v2Limits.batchChangesMax;
   }
 }
+
+const REMOVALS: ReadonlySet<V2Event["action"]> = new Set(["delete", "compareAndDelete", "expire"]);
 
 function writersOf(outcomes: ReadonlyMap<Change, V2Event | V2Error>): Change[] {
   return [...outcomes.keys()].filter((change) => !(outcomes.get(change) instanceof V2Error));

@@ -51,6 +51,8 @@ export class KeysHandler {
     try {
       request = await this.#read(exchange);
       this.#requireAuthOff();
+      const requestBytes = Buffer.byteLength(request.path) + Buffer.byteLength(request.value);
+      if (!request.wait) await exchange.call?.admit(requestBytes);
       await replica.loaded();
       if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);
@@ -104,6 +106,7 @@ export class KeysHandler {
   /** The headers are sent at once, so that the client knows where its watch starts. */
   #watch(exchange: Exchange, request: KeyRequest): void {
     this.#requireAuthOff();
+    exchange.call?.admitWatch();
     const { response } = exchange;
     const { path, recursive, stream, waitIndex: since } = request;
     const { replica } = this.#options;

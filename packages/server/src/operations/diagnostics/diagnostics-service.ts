@@ -1,11 +1,12 @@
 import { ApiError, apiError, decodeMessage, kvorumpb } from "@kvorum/api";
 import type { FastEngine } from "@kvorum/backends";
-import { bytesToLatin1, type Clock, Semaphore } from "@kvorum/base";
+import { bytesToLatin1, type Clock, latin1ToBytes, prefixEnd, Semaphore } from "@kvorum/base";
 import { UsageTally } from "@kvorum/base/keyspace";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
 import { failWith } from "../../api/rpc/call/guard.ts";
 import type { Identities } from "../../api/rpc/call/identities.ts";
 import { unary } from "../../api/rpc/call/unary.ts";
+import type { UsageLimits } from "../../api/rpc/limits/usage-limits.ts";
 import { sendBufferOf } from "../../api/rpc/response/read-admission.ts";
 import type { Responder } from "../../api/rpc/response/responder.ts";
 import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
@@ -26,6 +27,7 @@ export interface DiagnosticsServiceOptions {
   readonly reads: ReadIndexQueue;
   readonly times: RevisionTimes;
   readonly traffic: Traffic;
+  readonly limits?: UsageLimits | undefined;
   readonly engine: Pick<FastEngine, "name" | "settings">;
 }
 
@@ -116,9 +118,24 @@ export class DiagnosticsService {
       // Authentication may have been turned on while the scan waited for its turn.
       refuse(auth.anonymousRefusal(caller) ?? auth.staleRefusal(who));
       const compactRevision = Math.max(0, store.compactRevision);
-      const body = { header: undefined, ...tally.end(), ...retained, compactRevision, partial };
+      const facts = { compactRevision, partial, limits: this.#limitsAround(prefix, who) };
+      const body = { header: undefined, ...tally.end(), ...retained, ...facts };
       call.respond(responder.withHeader(kvorumpb.UsageResponse.encode(body).finish(), at));
     }, call);
+  }
+
+  /** The limits of the prefixes that contain this one or lie in it, if `who` may read them whole. */
+  #limitsAround(asked: string, who: AuthInfo): kvorumpb.PrefixLimit[] {
+    const { limits, opened } = this.#options;
+    return (limits?.prefixes.counted() ?? []).flatMap(({ rule, count }) => {
+      const prefix = latin1ToBytes(count.prefix);
+      const range = { key: prefix.length > 0 ? prefix : Buffer.of(0), rangeEnd: prefixEnd(prefix) };
+      const overlaps = asked.startsWith(count.prefix) || count.prefix.startsWith(asked);
+      if (!overlaps || opened.auth.accessRefusal(who, "read", range) !== undefined) return [];
+      return (["bytes", "keys"] as const).flatMap((unit) =>
+        rule[unit] === undefined ? [] : [{ prefix, unit, max: rule[unit].max, used: count[unit] }],
+      );
+    });
   }
 
   /** Needs no quorum either. The call rules have checked for the root role. */
@@ -126,7 +143,8 @@ export class DiagnosticsService {
     const { traffic, responder } = this.#options;
     const { limit } = decodeMessage(kvorumpb.TrafficRequest, message);
     const report = await traffic.report(inRange("limit", limit, Number.MAX_SAFE_INTEGER));
-    const body = kvorumpb.TrafficResponse.encode({ header: undefined, ...report });
+    const slowed = this.#options.limits?.clients.slowed().slice(0, limits.slowedRowsMax) ?? [];
+    const body = kvorumpb.TrafficResponse.encode({ header: undefined, ...report, slowed });
     call.respond(responder.withHeader(body.finish()));
   }
 

@@ -25,4 +25,6 @@ export const diagnosticsLimits = {
   mergedSpanMsMax: 1_200,
   /** The pause after a failed write of the map's file. */
   saveRetryMs: 10_000,
+  /** The slowed clients in one response of Traffic. */
+  slowedRowsMax: 1_000,
 } as const;

@@ -1,9 +1,10 @@
-import { v3lockpb } from "@kvorum/api";
+import { ApiError, v3lockpb } from "@kvorum/api";
 import { asBuffer, utf8 } from "@kvorum/base";
 import { type Metadata, Status, type StatusCode } from "@kvorum/grpc";
 import { peerOf } from "../../api/gateway/json-gateway.ts";
 import type { CallHook } from "../../api/rpc/call/call-hook.ts";
 import type { Caller } from "../../api/rpc/concurrency/local-client.ts";
+import type { WiredServices } from "../../api/rpc/services.ts";
 import type { V2Access, V2Call } from "../../api/v2/access.ts";
 import type { Exchange } from "../../api/v2/exchange.ts";
 
@@ -16,15 +17,25 @@ const METHODS = ["GET", "HEAD", "PUT", "POST", "DELETE"];
  * Shows requests of the v2 API to the hook, as streams of methods such as "v2/PUT". A request's key
  * is its path, which is also where the v3 store keeps the value.
  * @param accessAs makes local requests in a caller's name
+ * @param admission holds the requests to their clients' limits
  */
 export function v2Observer(
   hook: CallHook,
   accessAs: (caller: Caller) => V2Access,
+  { shares, limits }: Pick<WiredServices, "shares" | "limits">,
 ): (exchange: Exchange) => V2Call {
-  return ({ request, method, path }) => {
+  return ({ request, response, method, path }) => {
     const via = `/v2/${METHODS.includes(method) ? method : "OTHER"}`;
     const caller = { metadata: NO_METADATA, peer: peerOf(request), via };
+    const call = {
+      ...caller,
+      deadlineMs: Number.POSITIVE_INFINITY,
+      get cancelled() {
+        return response.destroyed;
+      },
+    };
     const record = hook.forMethod(via).begin({ ...caller, cancelled: false }, undefined);
+    const account = shares.watchAccountOf(call);
     const key = utf8(path);
     const bodyBytes = Number(request.headers["content-length"]) || 0;
     // Any message with the key in field 1 will do.
@@ -36,16 +47,27 @@ export function v2Observer(
     let isWatch = false;
     return {
       access: accessAs(caller),
+      admit: (requestBytes) => limits?.rates.admit(call, { path: via, requestBytes }),
+      admitWatch() {
+        const refusal = account.refusalOf(0);
+        if (refusal !== undefined) throw new ApiError(Status.RESOURCE_EXHAUSTED, refusal);
+      },
       sent(status, bytes) {
+        limits?.rates.sent(call, bytes);
         lastStatus = status;
         record.sent(bytes);
       },
       watches() {
         isWatch = true;
+        account.add({ watches: 1, bytes: 0 });
         record.watches({ watchedKeys: () => [key.toString("latin1")] });
       },
-      watchEnded: () => record.ended(Status.OK, "", 0),
+      watchEnded() {
+        account.add({ watches: -1, bytes: 0 });
+        record.ended(Status.OK, "", 0);
+      },
       served() {
+        limits?.rates.ended(call);
         if (!isWatch) record.ended(codeOf(lastStatus), `HTTP status ${lastStatus}`, 0);
       },
     };

@@ -4,8 +4,10 @@ import type { ClusterId, MemberId, Timer } from "@kvorum/base";
 import type { GrpcServer } from "@kvorum/grpc";
 import type { JsonGateway } from "../../api/gateway/json-gateway.ts";
 import type { InProcessServer } from "../../api/in-process/in-process-server.ts";
+import type { ClientShares } from "../../api/rpc/call/client-shares.ts";
 import { OpenStreams } from "../../api/rpc/call/open-streams.ts";
 import type { LocalClient } from "../../api/rpc/concurrency/local-client.ts";
+import type { UsageLimits } from "../../api/rpc/limits/usage-limits.ts";
 import type { StatusFacts } from "../../api/rpc/maintenance.ts";
 import { type WiredServices, wireServices } from "../../api/rpc/services.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
@@ -82,6 +84,9 @@ export class Member {
   readonly leadership: Leadership;
   /** The member as a client of itself. */
   readonly local: LocalClient;
+  readonly shares: ClientShares;
+  /** Undefined without --limits-file. */
+  readonly limits: UsageLimits | undefined;
   /** The hook on the request path: traffic, audit log and tracing. */
   readonly requests: RequestObserver;
   readonly watchTokens: WatchTokens;
@@ -207,7 +212,7 @@ export class Member {
     this.#passwords = new Passwords(options.auth?.bcryptCost ?? authLimits.bcryptCost);
     const services = this.#wireServices();
     ({ grpc: this.grpc, gateway: this.gateway, local: this.local } = services);
-    this.inProcess = services.inProcess;
+    ({ inProcess: this.inProcess, shares: this.shares, limits: this.limits } = services);
     this.#scrub = this.#wireScrubber(repairHost);
     this.#log.opened(parts);
   }
@@ -328,6 +333,7 @@ export class Member {
     this.#space.stop();
     this.maintenance.stop();
     this.#openStreams.stop();
+    this.limits?.stop();
     this.#scrub.repairExit.stop();
     const scrubEnded = this.#scrub.scrubber.stop();
     const servers = [this.grpc, this.gateway, this.inProcess];

@@ -36,7 +36,7 @@ export function accessTo(member: Member, config: Config): V2Access {
   const { buffered } = member.store;
   // A member serves only after its history's jump, so this stays as it is.
   const parts = { member, config, lastJump: readLastJump(buffered.get.bind(buffered)) };
-  const observe = v2Observer(member.requests, (caller) => accessAs(caller, parts));
+  const observe = v2Observer(member.requests, (caller) => accessAs(caller, parts), member);
   return { ...accessAs(own, parts), observe };
 }
 
@@ -61,7 +61,8 @@ function accessAs(caller: Caller, { member, config, lastJump }: AccessParts): V2
     lastJump,
     isAudited: config.diagnostics.audit !== undefined,
     range: (request) => local.range(caller, request),
-    txn: (request, waiter) => local.txn(waiter ? { ...caller, waiter } : caller, request),
+    txn: (request, waiter, options) =>
+      local.txn({ ...caller, ...(waiter && { waiter }), ...options }, request),
     async members(options = { linearizable: false }) {
       const request = MemberListRequest.encode(options).finish();
       return (await askForMembers("MemberList", request)).members;

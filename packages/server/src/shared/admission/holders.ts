@@ -11,6 +11,10 @@ export class Holders {
     return this.#amounts.get(client) ?? 0;
   }
 
+  entries(): Iterable<readonly [client: string, amount: number]> {
+    return this.#amounts;
+  }
+
   /** @param amount negative for what the client has released */
   add(client: string, amount: number): void {
     const sum = this.of(client) + amount;

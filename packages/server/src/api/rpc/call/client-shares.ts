@@ -44,7 +44,7 @@ export class ClientShares {
   }
 
   /** Each client's present count. */
-  holdersOf(kind: Counted): Pick<Holders, "of" | "largest"> {
+  holdersOf(kind: Counted): Pick<Holders, "of" | "entries"> {
     return kind === "watches" ? this.#watches : this.#options.opened.grantedLeases.holders;
   }
 

@@ -2,6 +2,7 @@
 import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { CallObserver, Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
+import type { CallRates } from "../limits/call-rates.ts";
 import { failRead, failUndecodable } from "../response/responder.ts";
 import { type CallHook, recordOf } from "./call-hook.ts";
 import type { CallLimits, MethodLimits } from "./call-limits.ts";
@@ -37,21 +38,27 @@ export interface GuardOptions {
   readonly standing: Standing;
   readonly calls: CallMetrics;
   readonly limits: CallLimits;
+  /** Undefined without --limits-file. */
+  readonly rates?: CallRates | undefined;
   readonly hook: CallHook;
   readonly clock: Clock;
 }
 
 /**
  * Wraps every method to count and record its calls, refuse them on a learner, note the client's version,
- * honour its demand for a leader, keep it within the memory limits, and map what the handler throws
- * to a status. An error that `failWith` has no status for is a broken invariant and ends the process.
+ * honour its demand for a leader, keep it within the memory limits and its client's rates, and map
+ * what the handler throws to a status. An error that `failWith` has no status for is a broken
+ * invariant and ends the process.
  */
 export function guardMethods(
   methods: Iterable<[string, Method]>,
   options: GuardOptions,
 ): MethodTable {
   const table = new Map<string, Method>();
-  for (const [path, method] of methods) table.set(path, guard(path, method, options));
+  for (const [path, method] of methods) {
+    const rated = options.rates?.applyTo(path, method, failWith) ?? method;
+    table.set(path, guard(path, rated, options));
+  }
   return table;
 }
 
@@ -147,7 +154,7 @@ function limitMessages(limits: MethodLimits, call: StreamCall): void {
 function observerOf(
   { kind }: Method,
   counters: MethodObserver,
-  { standing, clock, limits }: GuardOptions,
+  { standing, clock, limits, rates }: GuardOptions,
 ): CallObserver {
   return {
     received: (call, message) => {
@@ -156,10 +163,14 @@ function observerOf(
     },
     sent: counters.sent,
     dropped: counters.dropped,
-    sentBytes: (call, bytes) => recordOf(call)?.sent(bytes),
+    sentBytes: (call, bytes) => {
+      rates?.sent(call, bytes);
+      recordOf(call)?.sent(bytes);
+    },
     ended: (call, code, message) => {
       if (kind === "stream") standing.openStreams.delete(call as StreamCall);
       limits.release(call);
+      rates?.ended(call);
       const tookMs = clock.nowMs() - call.startMs;
       counters.ended(code, tookMs);
       recordOf(call)?.ended(code, message, tookMs);

@@ -32,6 +32,8 @@ export interface Caller {
   readonly waiter?: Waiter;
   /** See `ProposalOwner`. */
   readonly isResendUnsafe?: boolean;
+  /** The write deletes something, and puts only the records of that. No prefix's limit refuses it. */
+  readonly isRemoval?: boolean;
 }
 
 export interface LocalClientOptions {
@@ -128,6 +130,11 @@ export function isResendUnsafe(call: UnaryCall): boolean {
   return call instanceof LocalCall && call.isResendUnsafe;
 }
 
+/** See `Caller.isRemoval`. */
+export function isRemoval(call: UnaryCall): boolean {
+  return call instanceof LocalCall && call.isRemoval;
+}
+
 const RANGE = "/etcdserverpb.KV/Range";
 const NO_BYTES = new Uint8Array(0);
 
@@ -168,6 +175,10 @@ class LocalCall implements UnaryCall {
 
   get isResendUnsafe(): boolean {
     return this.#options.caller.isResendUnsafe === true;
+  }
+
+  get isRemoval(): boolean {
+    return this.#options.caller.isRemoval === true;
   }
 
   cancel(): void {

@@ -2,6 +2,7 @@ import {
   ApiError,
   type ApiErrorName,
   apiError,
+  apiErrorName,
   apiErrorText,
   type DecodableType,
   decodeMessage,
@@ -72,6 +73,8 @@ export function longLivedCaller(
  */
 function asLocalError(error: unknown): unknown {
   if (!(error instanceof ApiError) || KEEPING_THEIR_CODE.has(error.message)) return error;
+  // The Go client doesn't know the texts of Kvorum's own limits either.
+  if (error.code === Status.RESOURCE_EXHAUSTED && !apiErrorName(error.message)) return error;
   return new ApiError(Status.UNKNOWN, error.message, { cause: error });
 }
 

@@ -30,7 +30,8 @@ import { plainPutCost, putCost, type Quota, txnCost } from "../../../state-machi
 import { recordOf } from "../call/call-hook.ts";
 import type { CallLimits } from "../call/call-limits.ts";
 import { unary } from "../call/unary.ts";
-import { hasCallerGone, isLocal, isResendUnsafe } from "../concurrency/local-client.ts";
+import { hasCallerGone, isLocal, isRemoval, isResendUnsafe } from "../concurrency/local-client.ts";
+import type { LimitedProposer } from "../limits/limited-proposer.ts";
 import { isQueueFull, queueRead } from "../response/read-admission.ts";
 import { fail, failRead, type Responder } from "../response/responder.ts";
 import { CompactionOwner } from "./compaction-owner.ts";
@@ -48,6 +49,8 @@ export interface KvServiceOptions extends RangeStreamOptions {
   /** The work queue for reads that may take long. */
   readonly readQueue: WorkQueue;
   readonly proposer: Proposer;
+  /** Undefined without --limits-file. */
+  readonly limitedProposer?: LimitedProposer | undefined;
   readonly quota: Quota;
   readonly callLimits: Pick<CallLimits, "charge">;
   /** --max-txn-ops */
@@ -117,7 +120,7 @@ export class KvService {
     if (this.#refusesCost(call, txnCost(request))) return;
     validateTxn(request, this.#options.txnOpsMax);
     if (!isReadOnlyTxn(request)) {
-      this.#propose(ProposalField.txn, entryBytes(), call);
+      this.#propose(ProposalField.txn, entryBytes(), call, request);
       return;
     }
     // Unlike a write, it stays decoded while it waits. A local call is charged as its client's.
@@ -150,9 +153,14 @@ export class KvService {
     this.#options.onQuotaExceeded(() => fail(call, apiError("noSpace")));
   }
 
-  #propose(field: ProposalField, message: Uint8Array, call: UnaryCall): void {
+  #propose(
+    field: ProposalField,
+    message: Uint8Array,
+    call: UnaryCall,
+    txn?: etcdserverpb.TxnRequest,
+  ): void {
     const { identities } = this.#options;
-    if (!identities.areNeeded) this.#proposeAs(undefined, field, message, call);
+    if (!identities.areNeeded) this.#proposeAs(undefined, field, message, call, txn);
     else identities.identify(call, (who) => this.#proposeAs(who, field, message, call));
   }
 
@@ -161,15 +169,21 @@ export class KvService {
     field: ProposalField,
     message: Uint8Array,
     call: UnaryCall,
+    txn?: etcdserverpb.TxnRequest,
   ): void {
-    const { proposer, responder } = this.#options;
-    proposer.propose(field, message, new WriteOwner(call, responder), who);
+    const { proposer, limitedProposer, responder } = this.#options;
+    const owner = new WriteOwner(call, responder);
+    if (limitedProposer === undefined || field === ProposalField.deleteRange || isRemoval(call)) {
+      proposer.propose(field, message, owner, who);
+    } else limitedProposer.propose({ field, message, owner, who }, txn);
     recordOf(call)?.proposed();
   }
 }
 
 /** Responds to a put, delete or transaction once it is applied. */
 class WriteOwner implements ProposalOwner {
+  /** Ends the write's reservation under its limited prefixes. */
+  release: (() => void) | undefined = undefined;
   readonly #call: UnaryCall;
   readonly #responder: Responder;
 
@@ -203,11 +217,13 @@ class WriteOwner implements ProposalOwner {
   }
 
   applied(response: AppliedResponse): void {
+    this.release?.();
     recordOf(this.#call)?.applied(response);
     if (!this.#call.cancelled) this.#responder.respond(this.#call, response as RawResponse);
   }
 
   failed(error: ApiError): void {
+    this.release?.();
     recordOf(this.#call)?.failed(error);
     fail(this.#call, error);
   }

@@ -21,7 +21,7 @@ export interface CountedCall extends Counts {
   prefixScale: number;
 }
 
-export type TrafficReport = Omit<kvorumpb.TrafficResponse, "header">;
+export type TrafficReport = Omit<kvorumpb.TrafficResponse, "header" | "slowed">;
 
 /**
  * Counts the last minute's requests by client, method and key prefix. A unary call is counted when

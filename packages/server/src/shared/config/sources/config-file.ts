@@ -22,7 +22,7 @@ export type ConfigFileResult =
 const require = createRequire(import.meta.url);
 
 /** Loaded where there is a file to read: a start without one is 40 ms shorter. */
-const loadYaml = () => require("yaml") as typeof import("yaml");
+export const loadYaml = () => require("yaml") as typeof import("yaml");
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -71,7 +71,7 @@ export function parseConfigFile(bytes: Uint8Array, path: string): ConfigFileResu
 }
 
 /** Behind a key's colon or before a key, where a space is meant: as copied from a web page. */
-const NO_BREAK_SPACE = /^[^\S\n]*\u00a0|^[^\S\n]*[\w-]+:[^\S\n]*\u00a0/m;
+export const NO_BREAK_SPACE = /^[^\S\n]*\u00a0|^[^\S\n]*[\w-]+:[^\S\n]*\u00a0/m;
 
 function toDocument(text: string, repeatedKeys: string[]): Document {
   const found = NO_BREAK_SPACE.exec(text);

@@ -1,0 +1,174 @@
+// Step 2 of the write path, with --limits-file: makes a call wait for its client's rates.
+import { decodeTxnRequest, type etcdserverpb } from "@kvorum/api";
+import type { Clock } from "@kvorum/base";
+import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
+import type { CallHook } from "../call/call-hook.ts";
+import { isReadOnlyTxn } from "../kv/txn-validation.ts";
+import type { ClientLimits } from "./client-limits.ts";
+import type { Throttle, Ticket } from "./throttle.ts";
+
+/** Which of a client's rates a call counts against. */
+export type Use = Pick<Ticket, "reads" | "writes">;
+
+/** What the rates need of a call. */
+export type RatedCall = Ticket["call"] & Pick<UnaryCall, "peer" | "metadata">;
+
+const READ: Use = { reads: true, writes: false };
+const WRITE: Use = { reads: false, writes: true };
+const TXN = "/etcdserverpb.KV/Txn";
+
+/**
+ * The calls that rates slow. Others are never slowed: a late renewal or unlock would hurt other
+ * clients too, and an operator's calls must work during a flood.
+ */
+const USES: Readonly<Record<string, Use>> = {
+  "/etcdserverpb.KV/Range": READ,
+  "/etcdserverpb.KV/RangeStream": READ,
+  "/etcdserverpb.KV/Put": WRITE,
+  "/etcdserverpb.KV/DeleteRange": WRITE,
+  [TXN]: READ,
+  "/etcdserverpb.Lease/LeaseGrant": WRITE,
+  "/etcdserverpb.Lease/LeaseTimeToLive": READ,
+  "/etcdserverpb.Lease/LeaseLeases": READ,
+  "/v3lockpb.Lock/Lock": WRITE,
+  "/v3electionpb.Election/Campaign": WRITE,
+  "/v3electionpb.Election/Proclaim": WRITE,
+  "/v3electionpb.Election/Leader": READ,
+  "/kvorumpb.Diagnostics/KeyHistory": READ,
+  "/v2/GET": READ,
+  "/v2/HEAD": READ,
+  "/v2/PUT": WRITE,
+  "/v2/POST": WRITE,
+  "/v2/DELETE": WRITE,
+};
+
+export interface CallRatesOptions {
+  readonly clients: ClientLimits;
+  readonly hook: Pick<CallHook, "clientOf">;
+  readonly clock: Clock;
+}
+
+/** Applies the clients' rates to calls, whichever transport they came by. */
+export class CallRates {
+  readonly #options: CallRatesOptions;
+  /** The open calls whose responses are charged. */
+  readonly #reading = new Map<object, Ticket & { readonly throttle: Throttle }>();
+
+  constructor(options: CallRatesOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * The method, with a wait for the rates before its handler. Tell `sent` and `ended` of its calls.
+   * @param fail ends a call with an error that came after a wait
+   */
+  applyTo(
+    path: string,
+    method: Method,
+    fail: (call: UnaryCall | StreamCall, error: unknown) => void,
+  ): Method {
+    const use = USES[path];
+    if (use === undefined) return method;
+    const after = (waited: Promise<void>, call: UnaryCall | StreamCall, serve: () => void) =>
+      waited
+        .then(() => {
+          // The wait is no part of the member's latency, nor of the request's time-out.
+          call.startMs = this.#options.clock.nowMs();
+          if (!call.cancelled) serve();
+        })
+        .catch((error: unknown) => fail(call, error));
+    if (method.kind === "unary") {
+      const handle = (call: UnaryCall, message: Buffer): void => {
+        const throttle = this.#throttleOf(call);
+        const own = throttle && path === TXN ? useOfTxn(decodeTxnRequest(message)) : use;
+        const waited =
+          throttle &&
+          this.#admit(throttle, call, {
+            use: own,
+            requestBytes: message.length,
+            nowMs: call.startMs,
+          });
+        if (waited === undefined) method.handle(call, message);
+        else after(waited, call, method.handle.bind(method, call, message));
+      };
+      return { ...method, handle };
+    }
+    const open = (call: StreamCall): void => {
+      const waited = this.admit(call, { path, requestBytes: 0 });
+      method.open(call);
+      if (waited === undefined) return;
+      // The handler begins with the request, which is held back so long.
+      call.pause();
+      after(waited, call, () => call.resume());
+    };
+    return { ...method, open };
+  }
+
+  /**
+   * For a call that is not a transaction. Tell `sent` and `ended` of it.
+   * @returns undefined if it may go on at once
+   * @throws ApiError tooManyRequests, or rejects with it
+   */
+  admit(
+    call: RatedCall,
+    { path, requestBytes }: { readonly path: string; readonly requestBytes: number },
+  ): Promise<void> | undefined {
+    const use = USES[path];
+    const throttle = use && this.#throttleOf(call);
+    return (
+      throttle &&
+      this.#admit(throttle, call, { use, requestBytes, nowMs: this.#options.clock.nowMs() })
+    );
+  }
+
+  sent(call: object, bytes: number): void {
+    const ticket = this.#reading.size === 0 ? undefined : this.#reading.get(call);
+    ticket?.throttle.sent(ticket, bytes);
+  }
+
+  ended(call: object): void {
+    const ticket = this.#reading.size === 0 ? undefined : this.#reading.get(call);
+    if (ticket === undefined) return;
+    this.#reading.delete(call);
+    ticket.throttle.ended(ticket);
+  }
+
+  #throttleOf(call: RatedCall): Throttle | undefined {
+    const { clients, hook } = this.#options;
+    return clients.isEmpty ? undefined : clients.throttleOf(hook.clientOf(call));
+  }
+
+  #admit(
+    throttle: Throttle,
+    call: RatedCall,
+    {
+      use,
+      requestBytes,
+      nowMs,
+    }: { readonly use: Use; readonly requestBytes: number; readonly nowMs: number },
+  ): Promise<void> | undefined {
+    const reads = use.reads && throttle.limitsReads;
+    const ticket = {
+      throttle,
+      call,
+      reads,
+      writes: use.writes,
+      requestBytes,
+      prepaidBytes: 0,
+      sentBytes: 0,
+    };
+    if (reads) this.#reading.set(call, ticket);
+    return throttle.admit(ticket, nowMs);
+  }
+}
+
+function useOfTxn(txn: etcdserverpb.TxnRequest): Use {
+  return isReadOnlyTxn(txn) ? READ : { reads: hasRange(txn), writes: true };
+}
+
+function hasRange({ success, failure }: etcdserverpb.TxnRequest): boolean {
+  const isRead = ({ request }: etcdserverpb.RequestOp) =>
+    request?.$case === "requestRange" ||
+    (request?.$case === "requestTxn" && hasRange(request.value));
+  return success.some(isRead) || failure.some(isRead);
+}

@@ -1,0 +1,103 @@
+import { SimulatedClock } from "@kvorum/base";
+import { expect, test } from "vitest";
+import { type RATES, Throttle, type Ticket } from "./throttle.ts";
+
+type Maximums = Partial<Record<(typeof RATES)[number], number>>;
+
+function ruleOf(maximums: Maximums) {
+  const limits = Object.entries(maximums).map(([key, max]) => [
+    key,
+    { max, refusals: 0, delays: 0 },
+  ]);
+  return Object.fromEntries(limits);
+}
+
+function setUp(maximums: Maximums, waitingBytesMax = 1e9) {
+  const clock = new SimulatedClock();
+  const throttle = new Throttle({ clock, waitingBytesMax });
+  const rule = ruleOf(maximums);
+  throttle.follow(rule);
+  /** @returns when the call passed, or why it was refused */
+  const call = async (fields: Partial<Ticket>, responseBytes = 0): Promise<number | string> => {
+    const ticket = {
+      call: { deadlineMs: Number.POSITIVE_INFINITY, cancelled: false },
+      reads: false,
+      writes: false,
+      requestBytes: 0,
+      prepaidBytes: 0,
+      sentBytes: 0,
+      ...fields,
+    };
+    try {
+      await throttle.admit(ticket, clock.nowMs());
+      const passedMs = clock.nowMs();
+      if (!ticket.reads) return passedMs;
+      await new Promise<void>((done) => clock.after(1, done));
+      throttle.sent(ticket, responseBytes);
+      return passedMs;
+    } catch (error) {
+      return `${(error as Error).message} at ${clock.nowMs()}`;
+    } finally {
+      if (ticket.reads) throttle.ended(ticket);
+    }
+  };
+  const all = async (calls: Promise<number | string>[]) => {
+    await clock.run(4_000);
+    return Promise.all(calls);
+  };
+  return { clock, throttle, rule, call, all };
+}
+
+const times = <Item>(count: number, make: () => Item) => Array.from({ length: count }, make);
+const WRITE = { writes: true };
+const READ = { reads: true };
+const REFUSED = "etcdserver: too many requests at 0";
+
+test("a second's worth passes at once, three more wait, and the rest is refused at once", async () => {
+  const { call, all, rule } = setUp({ "writes-per-second": 2 });
+  const passed = await all(times(11, () => call(WRITE)));
+  expect(passed).toEqual([0, 0, 0, 500, 1_000, 1_500, 2_000, 2_500, REFUSED, REFUSED, REFUSED]);
+  expect(rule["writes-per-second"]).toMatchObject({ delays: 5, refusals: 3 });
+});
+
+test("a request of any size passes, and only writes wait for its debt", async () => {
+  const { call, all } = setUp({ "write-bytes-per-second": 1_000, "read-bytes-per-second": 1_000 });
+  const hurried = { ...WRITE, call: { deadlineMs: 1_500, cancelled: false } };
+  const calls = [call({ ...WRITE, requestBytes: 3_000 }), call(READ), call(hurried), call(WRITE)];
+  expect(await all(calls)).toEqual([0, 0, REFUSED, 2_000]);
+});
+
+test("waiting calls are bounded in bytes, and a cancelled one is not charged", async () => {
+  const { call, all } = setUp({ "writes-per-second": 1 }, 25_000);
+  const gone = { deadlineMs: Number.POSITIVE_INFINITY, cancelled: true };
+  const large = { ...WRITE, requestBytes: 10_000 };
+  const calls = [
+    call(WRITE),
+    call(WRITE),
+    call({ ...large, call: gone }),
+    call(large),
+    call(large),
+  ];
+  expect(await all(calls)).toEqual([0, 0, 1_000, 1_000, REFUSED]);
+});
+
+test("concurrent long reads keep to the rate, and short ones are not held up", async () => {
+  const long = setUp({ "read-bytes-per-second": 1_000_000 });
+  const lists = await long.all(times(100, () => long.call(READ, 500_000)));
+  // One second's worth, three more of waiting, and the read that is charged afterwards.
+  expect(lists.filter((passed) => typeof passed === "number").length).toBeLessThanOrEqual(9);
+  expect(lists[5]).toBeTypeOf("number");
+  const short = setUp({ "read-bytes-per-second": 1_000_000 });
+  const gets = await short.all(times(1_000, () => short.call(READ, 100)));
+  expect(Math.max(...(gets as number[]))).toBeLessThan(10);
+});
+
+test("a changed limit holds for the calls that wait", async () => {
+  const { clock, throttle, call, all } = setUp({ "writes-per-second": 1 });
+  const calls = times(4, () => call(WRITE));
+  await clock.run(100);
+  throttle.follow(undefined);
+  expect(await all(calls)).toEqual([0, 0, 100, 100]);
+  throttle.follow(ruleOf({ "writes-per-second": 1 }));
+  expect(await all(times(3, () => call(WRITE)))).toEqual([4_100, 4_100, 5_100]);
+});

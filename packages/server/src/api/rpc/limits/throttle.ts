@@ -1,0 +1,199 @@
+import { apiError } from "@kvorum/api";
+import { type Clock, Semaphore, type Timer } from "@kvorum/base";
+import { limitBounds } from "./limits.ts";
+import type { Rule } from "./parse-limits.ts";
+import { Rate } from "./rate.ts";
+
+/** One call, as the rates see it. */
+export interface Ticket {
+  readonly call: { readonly deadlineMs: number; readonly cancelled: boolean };
+  readonly reads: boolean;
+  readonly writes: boolean;
+  readonly requestBytes: number;
+  /** The estimate of the response that has been charged in advance. */
+  prepaidBytes: number;
+  sentBytes: number;
+}
+
+/** The calls that wait for the same rates. Its semaphore gets a permit for each that may pass. */
+interface Lane {
+  readonly rates: readonly Rate[];
+  readonly queue: Semaphore;
+  timer: Timer | undefined;
+}
+
+export const RATES = [
+  "writes-per-second",
+  "write-bytes-per-second",
+  "read-bytes-per-second",
+] as const;
+
+/**
+ * Holds one client to its rates. A call passes while the client has no debt, and is charged then, so
+ * a call of any size can pass. Reads and writes wait in separate queues, each for its own rates.
+ *
+ * A response's size is known only later, and meanwhile any number of reads could pass. So a read is
+ * charged an estimate from the client's last responses, which is refunded when the read ends.
+ */
+export class Throttle {
+  /** In the order of `RATES`. */
+  readonly rates = [new Rate(), new Rate(), new Rate()] as const;
+  /** The calls that had to wait, and those that were refused. The owner resets them. */
+  delayed = 0;
+  refused = 0;
+  /** When the client last made a call. */
+  calledMs = 0;
+  readonly #clock: Clock;
+  readonly #waitingBytesMax: number;
+  readonly #writes: Lane;
+  readonly #reads: Lane;
+  #waitingBytes = 0;
+  #responseBytes: number | undefined;
+
+  constructor(options: { readonly clock: Clock; readonly waitingBytesMax: number }) {
+    this.#clock = options.clock;
+    this.#waitingBytesMax = options.waitingBytesMax;
+    const lane = (rates: readonly Rate[]): Lane => ({
+      rates,
+      queue: new Semaphore("client_rates", 0, options.clock),
+      timer: undefined,
+    });
+    this.#writes = lane(this.rates.slice(0, 2));
+    this.#reads = lane(this.rates.slice(2));
+  }
+
+  get limitsReads(): boolean {
+    return this.rates[2].limit !== undefined;
+  }
+
+  /** Takes the client's present limits, which also hold for the calls that wait. */
+  follow(rule: Rule<"clients"> | undefined): void {
+    for (const [i, rate] of this.rates.entries()) rate.limit = rule?.[RATES[i]!];
+    this.#drain(this.#writes);
+    this.#drain(this.#reads);
+  }
+
+  /**
+   * Call `ended` for a ticket that reads, whatever the outcome.
+   * @returns undefined if the call passes at once
+   * @throws ApiError tooManyRequests, or rejects with it
+   */
+  admit(ticket: Ticket, nowMs: number): Promise<void> | undefined {
+    this.calledMs = nowMs;
+    const waited = ticket.reads ? this.#enter(this.#reads, ticket, nowMs) : undefined;
+    if (!ticket.writes) return waited;
+    return waited === undefined
+      ? this.#enter(this.#writes, ticket, nowMs)
+      : this.#writeAfter(waited, ticket);
+  }
+
+  /** Charges a part of the response. */
+  sent(ticket: Ticket, bytes: number): void {
+    const rate = this.rates[2];
+    const unpaidBytes = Math.max(0, bytes - ticket.prepaidBytes);
+    ticket.sentBytes += bytes;
+    ticket.prepaidBytes -= bytes - unpaidBytes;
+    rate.expected += bytes - unpaidBytes;
+    if (unpaidBytes === 0) return;
+    rate.debtMs(this.#clock.nowMs());
+    rate.charge(unpaidBytes);
+  }
+
+  ended({ prepaidBytes, sentBytes }: Ticket): void {
+    const rate = this.rates[2];
+    rate.charge(-prepaidBytes);
+    rate.expected += prepaidBytes;
+    // The estimate rises at once and falls by halves, so small reads don't hide large ones.
+    if (sentBytes > 0) this.#responseBytes = Math.max(sentBytes, this.#estimateBytes() >>> 1);
+    if (prepaidBytes > 0 && this.#reads.timer !== undefined) this.#drain(this.#reads);
+  }
+
+  /** At most a second's worth. A client's first reads pass four at a time. */
+  #estimateBytes(): number {
+    const max = this.rates[2].limit?.max ?? 0;
+    return Math.ceil(Math.min(this.#responseBytes ?? max / 4, max, 2 ** 31));
+  }
+
+  async #writeAfter(read: Promise<void>, ticket: Ticket): Promise<void> {
+    await read;
+    await this.#enter(this.#writes, ticket, this.#clock.nowMs());
+  }
+
+  #enter(lane: Lane, ticket: Ticket, nowMs: number): Promise<void> | undefined {
+    if (lane.queue.queueLength > 0 || debtMsOf(lane, nowMs) > 0)
+      return this.#wait(lane, ticket, nowMs);
+    this.#charge(lane, ticket);
+    return undefined;
+  }
+
+  #charge(lane: Lane, ticket: Ticket): void {
+    const { rates } = this;
+    if (lane === this.#writes) {
+      rates[0].charge(1);
+      rates[1].charge(ticket.requestBytes);
+      return;
+    }
+    ticket.prepaidBytes = this.#estimateBytes();
+    rates[2].charge(ticket.prepaidBytes);
+    rates[2].expected -= ticket.prepaidBytes;
+  }
+
+  #wait(lane: Lane, ticket: Ticket, nowMs: number): Promise<void> {
+    const { waitMsMax, deadlineFraction, waitingCallBytes } = limitBounds;
+    const patienceMs = Math.min(waitMsMax, (ticket.call.deadlineMs - nowMs) * deadlineFraction);
+    const waitsMs = lane.rates.map((rate) => rate.debtMs(nowMs, rate.expected));
+    const waitMs = Math.max(...waitsMs);
+    const limit = lane.rates.find((rate, i) => rate.limit && waitsMs[i] === waitMs)!.limit!;
+    const refusal = () => {
+      limit.refusals++;
+      this.refused++;
+      return apiError("tooManyRequests");
+    };
+    const heldBytes = waitingCallBytes + ticket.requestBytes;
+    const isFull = this.#waitingBytes > 0 && this.#waitingBytes + heldBytes > this.#waitingBytesMax;
+    if (isFull || waitMs >= patienceMs) throw refusal();
+    limit.delays++;
+    this.delayed++;
+    const count = (sign: 1 | -1): void => {
+      this.#waitingBytes += sign * heldBytes;
+      if (lane !== this.#writes) return;
+      this.rates[0].expected += sign;
+      this.rates[1].expected += sign * ticket.requestBytes;
+    };
+    count(1);
+    return new Promise((resolve, reject) => {
+      const timer = this.#clock.after(patienceMs, () => {
+        leave();
+        count(-1);
+        reject(refusal());
+      });
+      const leave = lane.queue.enqueue(() => {
+        timer.clear();
+        count(-1);
+        if (!ticket.call.cancelled) this.#charge(lane, ticket);
+        resolve();
+      });
+      if (lane.timer === undefined) this.#drain(lane);
+    });
+  }
+
+  /** Lets calls pass until the client is in debt, and continues when that is paid. */
+  #drain(lane: Lane): void {
+    lane.timer?.clear();
+    lane.timer = undefined;
+    while (lane.queue.queueLength > 0) {
+      const debtMs = debtMsOf(lane, this.#clock.nowMs());
+      if (debtMs > 0) {
+        lane.timer = this.#clock.after(Math.ceil(debtMs), () => this.#drain(lane));
+        return;
+      }
+      lane.queue.release();
+    }
+  }
+}
+
+function debtMsOf({ rates }: Lane, nowMs: number): number {
+  let debtMs = 0;
+  for (const rate of rates) debtMs = Math.max(debtMs, rate.debtMs(nowMs));
+  return debtMs;
+}
