@@ -13,7 +13,7 @@ import { MethodResolver } from "./method-resolver.ts";
 import { StalledReaders } from "./send/stalled-readers.ts";
 import type { Flushable, ServerContext, TransportCounters } from "./server-context.ts";
 import { DeadlineWheel } from "./stream/deadline-wheel.ts";
-import { RequestBudget } from "./stream/request-budget.ts";
+import { type OnRequestsSpent, RequestBudget } from "./stream/request-budget.ts";
 import type { Method, MethodTable, Peer, TransportStat } from "./types.ts";
 
 export interface GrpcServerOptions {
@@ -31,6 +31,8 @@ export interface GrpcServerOptions {
   readonly onUnknownMethod?: (path: string) => Method | undefined;
   /** A client broke the protocol or a limit and its connection is being closed. For logs. */
   readonly onError?: (peer: Peer, error: Http2Error) => void;
+  /** Open requests have used up their memory. For logs; called at most once a minute. */
+  readonly onRequestsSpent?: OnRequestsSpent;
   /** The connection is gone; every call on it was cancelled before. */
   readonly onClose?: (peer: Peer) => void;
   readonly limits?: Partial<TransportLimits>;
@@ -73,7 +75,11 @@ export class GrpcServer {
       uploadBudget: new UploadBudget(options.clock, limits.uploadsBytesMax),
       windowGrants: new WindowGrants(Math.ceil(limits.uploadsBytesMax / limits.wideWindowBytes)),
       counters: this.#counters,
-      requestBudget: new RequestBudget(limits.requestsBytesMax),
+      requestBudget: new RequestBudget(
+        limits.requestsBytesMax,
+        options.clock,
+        options.onRequestsSpent,
+      ),
       queued,
       stalledReaders: new StalledReaders({
         clock: options.clock,

@@ -280,6 +280,8 @@ export const requests = {
   modestBytes: 128 * KIB,
   /** The reserve beyond the budget, as a fraction of it. */
   reserveShare: 1 / 16,
+  /** Minimum interval between reports that the common part is spent. */
+  reportMs: 60_000,
 } as const;
 
 /** A response has stalled if its client read nothing in `stepsMax` steps. Own figures. */

@@ -16,9 +16,12 @@ function take(budget: RequestBudget, address: string, kibMax: number): number {
 }
 
 test("an address may fill the budget through many connections, and another is still served", () => {
-  const budget = new RequestBudget(BUDGET_BYTES);
+  const named: unknown[] = [];
+  const clock = { nowMs: () => 0 };
+  const budget = new RequestBudget(BUDGET_BYTES, clock, ({ address }) => named.push(address));
   while (take(budget, "leaker", 10) > 0);
   expect(budget.usedBytes).toBe(BUDGET_BYTES);
   // That is a fifth of the reserve.
   expect(take(budget, "other", 100)).toBe(12);
+  expect(named).toEqual(["leaker"]);
 });

@@ -1,4 +1,4 @@
-import { fitsReserve } from "@kvorum/base";
+import { type Clock, fitsReserve } from "@kvorum/base";
 import { requests } from "../limits.ts";
 
 /** What a client is told when its request doesn't fit. */
@@ -12,6 +12,9 @@ export interface AddressUse {
   bytes: number;
 }
 
+/** @param largest the address that holds most */
+export type OnRequestsSpent = (largest: Readonly<AddressUse>) => void;
+
 /**
  * The memory that the open requests of all connections hold. Its last part is kept for connections
  * that hold little, so that one client's flood doesn't shut out the others. A client with many
@@ -20,10 +23,15 @@ export interface AddressUse {
 export class RequestBudget {
   readonly #bytesMax: number;
   readonly #addresses = new Map<string | undefined, AddressUse>();
+  readonly #clock: Pick<Clock, "nowMs">;
+  readonly #onSpent: OnRequestsSpent | undefined;
   #usedBytes = 0;
+  #toldMs = Number.NEGATIVE_INFINITY;
 
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, clock: Pick<Clock, "nowMs">, onSpent?: OnRequestsSpent) {
     this.#bytesMax = bytesMax;
+    this.#clock = clock;
+    this.#onSpent = onSpent;
   }
 
   get usedBytes(): number {
@@ -50,8 +58,17 @@ export class RequestBudget {
   /** Whether a connection may keep the `heldBytes` that it has of `usedBytes`. */
   allows(use: AddressUse, heldBytes: number): boolean {
     if (this.#usedBytes <= this.#bytesMax * requests.commonShare) return true;
+    this.#tell(use);
     if (heldBytes <= requests.modestBytes && this.#usedBytes <= this.#bytesMax) return true;
     const free = this.#bytesMax * (1 + requests.reserveShare) - this.#usedBytes;
     return fitsReserve({ held: use.bytes, free });
+  }
+
+  #tell(asking: AddressUse): void {
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - this.#toldMs < requests.reportMs) return;
+    this.#toldMs = nowMs;
+    const uses = this.#addresses.values();
+    this.#onSpent?.(uses.reduce((most, use) => (use.bytes > most.bytes ? use : most), asking));
   }
 }

@@ -271,6 +271,10 @@ function serve(
     concurrentStreamsMax: member.concurrentStreamsMax,
     keepalive: member.keepalive,
     limits: transport,
+    onRequestsSpent: ({ address = "@", bytes }) => {
+      const fields = { "largest-client": address, "largest-client-bytes": bytes };
+      logger.warn("open requests have used up their part of the memory", fields);
+    },
     onError: (peer, error) => {
       const fields = { remote: peer.address, error: error.message };
       if (error.isOfLimit) logger.warn("closed a client's connection at a limit", fields);
