@@ -3,15 +3,14 @@ import { bytesToLatin1, type Clock, type MainRevision, type TimeBudget } from "@
 import type { RecordStore } from "./buffer/record-store.ts";
 import type { CacheCounters, RecordReader } from "./cache/record-reader.ts";
 import type { KeyRange } from "./key-index/packed/key-tree.ts";
-import { keyAfter, type TreeIndex } from "./key-index/tree-index.ts";
+import { keyAfter, type LiveEntry, type TreeIndex } from "./key-index/tree-index.ts";
 import type { LeaseAttachments } from "./lease/lease-attachments.ts";
 import type { Pins } from "./pins.ts";
 import type { LargeReads } from "./read/large-reads.ts";
 import type { RemainingKeyCounts } from "./read/remaining-key-counts.ts";
 import type { Slab } from "./record/slab.ts";
 import type { RecordSum } from "./txn/record-sum.ts";
-import type { StrayRecord, WatchSink } from "./types.ts";
-import type { PrefixCounts } from "./usage/prefix-counts.ts";
+import type { Revision, StrayRecord, WatchSink } from "./types.ts";
 
 /**
  * Counts for the metrics since the member started. A store that replaces another continues them.
@@ -70,6 +69,18 @@ export interface PausedWrite {
   readonly waiters: (() => void)[];
 }
 
+/** A number of live keys, and the size of their newest records. */
+export interface LiveCount {
+  keys: number;
+  bytes: number;
+}
+
+/** What a write tells `PrefixCounts`. */
+export interface KeyCounter {
+  removeReplaced(key: Uint8Array, entry: LiveEntry | undefined): readonly LiveCount[];
+  deleted(key: string, last: Revision): void;
+}
+
 /** What the parts of one store share. Owned by `Store`; written only by it and its transactions. */
 export interface StoreState {
   readonly index: TreeIndex;
@@ -97,7 +108,7 @@ export interface StoreState {
   readonly sum: RecordSum;
   readonly timings: StoreTimings | undefined;
   /** Undefined until somebody asks for them. */
-  prefixCounts: PrefixCounts | undefined;
+  prefixCounts: KeyCounter | undefined;
   pausedWrite: PausedWrite | undefined;
   currentRevision: MainRevision;
   /** -1 when never compacted. */

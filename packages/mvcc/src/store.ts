@@ -72,6 +72,7 @@ export class Store implements WatchSource {
   readonly #eventReader: EventReader;
   readonly #checkpointer: Checkpointer | undefined;
   readonly #onScanError: StoreOptions["onScanError"];
+  #prefixCounts: PrefixCounts | undefined;
 
   /** Rebuilds the index from the engine and resumes a compaction that was cut short. */
   static async open(options: StoreOptions): Promise<Store> {
@@ -436,8 +437,9 @@ export class Store implements WatchSource {
 
   /** The live keys and bytes under chosen prefixes. */
   get prefixCounts(): PrefixCounts {
-    this.#state.prefixCounts ??= new PrefixCounts(this.#state);
-    return this.#state.prefixCounts;
+    this.#prefixCounts ??= new PrefixCounts(this.#state);
+    this.#state.prefixCounts = this.#prefixCounts;
+    return this.#prefixCounts;
   }
 
   keyValueAt(key: string, main: MainRevision): RawKeyValue | undefined {

@@ -14,7 +14,7 @@ export interface ScrapedMetric {
   readonly labels: readonly string[] | undefined;
 }
 
-type Feature = "backup" | "audit";
+type Feature = "backup" | "audit" | "limits";
 
 /** The metrics that etcd does not have. */
 const OWN = /^(kvorum|nodejs)_/;
@@ -52,6 +52,10 @@ export async function metricsPage(): Promise<string> {
     "## With an audit log",
     "These appear with `--audit-log`.",
     await tableOfNew(["audit"]),
+    "## With a limits file",
+    "These appear with [`--limits-file`](../operations/limits.md). A series has either the label " +
+      "`prefix` or `client`.",
+    await tableOfNew(["limits"]),
   ];
   const missing = (await allMetrics()).find(({ name }) => OWN.test(name) && !listed.has(name));
   if (missing !== undefined) {
@@ -62,7 +66,7 @@ export async function metricsPage(): Promise<string> {
 
 /** Every metric that a member can have, including those with etcd's names. */
 export function allMetrics(): Promise<ScrapedMetric[]> {
-  return scrape(["backup", "audit"]);
+  return scrape(["backup", "audit", "limits"]);
 }
 
 /** The metrics of a member that has these features. The values are made up, and never shown. */
@@ -74,6 +78,8 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
     isActive: true,
     status: { ...status, lastError: "any" },
   };
+  const labels = { prefix: "any", client: "any", limit: "any" };
+  const limit = { labels, max: 0, used: 0, refusals: 0, delays: 0, isRate: true };
   const metrics = createMetrics({
     services: [],
     extensive: true,
@@ -88,6 +94,7 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
       clusterId: "any",
       peers: [{ id: 1n, name: "any", isLearner: false }],
       engine: "any",
+      limits: features.includes("limits") ? { isFileValid: true, uses: [limit] } : undefined,
       corruption: "any",
       repairing: "any",
       lastRepair: { reason: "any", source: "any" },

@@ -5,17 +5,20 @@ import type { LiveEntry } from "../key-index/tree-index.ts";
 import { visitKeySizes } from "../read/key-sizes.ts";
 import { sizeOfKeyValue } from "../record/key-value.ts";
 import { storedBytes } from "../record/revision-key.ts";
-import { type StoreState, toKeyOrRange, toKeyRange } from "../store-state.ts";
+import {
+  type KeyCounter,
+  type LiveCount,
+  type StoreState,
+  toKeyOrRange,
+  toKeyRange,
+} from "../store-state.ts";
 import type { Revision } from "../types.ts";
 import { PrefixTrie } from "./prefix-trie.ts";
 
 /** The live keys under one prefix. Only `PrefixCounts` changes it. */
-export interface PrefixCount {
+export interface PrefixCount extends LiveCount {
   /** A latin1 string, like all keys. */
   readonly prefix: string;
-  keys: number;
-  /** The size of the keys' newest records, as in `KeySizes.liveBytes`. */
-  bytes: number;
   /** Set until the keys that existed before have been counted. The numbers mean nothing so long. */
   scan: Promise<void> | undefined;
 }
@@ -32,7 +35,7 @@ export interface PutSizes {
  * Counts the live keys and their bytes under some prefixes. A scan of the index counts one revision,
  * and every later change adds its difference. Nothing is stored, so each store counts anew.
  */
-export class PrefixCounts {
+export class PrefixCounts implements KeyCounter {
   readonly #state: StoreState;
   #counts = new Map<string, PrefixCount>();
   #trie = new PrefixTrie<PrefixCount>([]);
@@ -154,7 +157,7 @@ export class PrefixCounts {
 }
 
 /** Adds a key with a record of this size to the counts. */
-export function addKey(counts: readonly PrefixCount[], bytes: number): void {
+export function addKey(counts: readonly LiveCount[], bytes: number): void {
   for (const count of counts) {
     count.keys++;
     count.bytes += bytes;

@@ -119,6 +119,7 @@ export function factsOf(
     peers: member?.cluster.members().filter(({ id }) => id !== member.id),
     corruption: member?.corruption && withoutRemedy(member.corruption),
     repairing,
+    limits: member?.limits?.report(),
     lastRepair: member?.repairs.at(-1),
     alarms: member?.store.alarms
       .list()

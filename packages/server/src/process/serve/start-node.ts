@@ -3,6 +3,7 @@ import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvoru
 import { lockDirectory, nativeError, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { loadNativeLibrary, nodeClock, nodeFileSystem } from "@kvorum/base/node";
+import { LimitsFile } from "../../api/rpc/limits/limits-file.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.ts";
 import type { RequestOutputs } from "../../operations/diagnostics/request-observer.ts";
@@ -80,6 +81,7 @@ const HTTP_DRAIN_MAX_MS = 1_000;
 export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
   requireKoffi();
+  const limitsFile = openLimitsFile(given);
   const chosen = await chooseEngine({ ...given, fs: disk.fs });
   const { engine } = chosen;
   const startLog = new StartLog(given.config, logger);
@@ -128,7 +130,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors, clientMemory });
     await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
     const onEmpty = (empty: EmptyMember | undefined) => ports.serveWhileEmpty(empty, metrics);
-    member = await startMember({ ...memberOptions, onEmpty }, onOpened, repair);
+    member = await startMember({ ...memberOptions, limitsFile, onEmpty }, onOpened, repair);
   } catch (error) {
     ports.close();
     await outputs?.close();
@@ -145,6 +147,16 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   startLog.serving(hexId(member.id));
   const uiUrl = ui && ports.uiUrl;
   return { ...running({ member, v2, ui }, ports), engine: chosen.label, uiUrl };
+}
+
+function openLimitsFile({ config, logger }: NodeOptions): LimitsFile | undefined {
+  const path = config.limits.limitsPath;
+  try {
+    return path === undefined ? undefined : new LimitsFile(path, logger);
+  } catch (cause) {
+    const message = `--limits-file can't be used: ${messageOf(cause)}`;
+    throw new StartError("failed to read the limits file", message, { cause });
+  }
 }
 
 /** Runs once the ports are bound and the flags are checked, so a start that must fail converts nothing. */

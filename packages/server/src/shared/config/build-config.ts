@@ -149,6 +149,7 @@ function storeParts(values: FlagValues, settled: Settled) {
     limits: {
       requestBytesMax: values.number("max-request-bytes"),
       txnOpsMax: values.number("max-txn-ops"),
+      limitsPath: values.text("limits-file") || undefined,
       watchProgressIntervalMs:
         progressMs > 0
           ? Math.max(progressMs, configLimits.watchProgressNotifyMsMin)

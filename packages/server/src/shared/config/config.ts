@@ -182,6 +182,8 @@ export type AutoCompaction =
 export interface RequestLimits {
   readonly requestBytesMax: number;
   readonly txnOpsMax: number;
+  /** --limits-file */
+  readonly limitsPath: string | undefined;
   readonly watchProgressIntervalMs: number;
 }
 

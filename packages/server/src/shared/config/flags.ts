@@ -130,6 +130,7 @@ const table = [
   k("cache-bytes", "uint32", "0", "Size of the cache of recently read or written records; 0 means a tenth of the available memory, at most 88 MiB."),
   k("auto-repair", "bool", "true", "Repair a corrupt store at startup: from the WAL, from another member, or from --backup-url."),
   k("scrub-interval", "duration", "24h", "Interval between scrubs, which read the whole store to find corruption; 0 disables them."),
+  k("limits-file", "string", "", "YAML file with limits for key prefixes and for clients. A change takes effect without a restart."),
   k("audit-log", "string", "", "Audit log file. It gets a JSON line for each write, each change of users or members, and each refused call."),
   k("audit-log-rotation-config-json", "string", '{"maxsize": 100, "maxbackups": 10}', "Rotation of the audit log, in the format of --log-rotation-config-json."),
   k("backup-url", "string", "", "Back up continuously to file:///DIR or s3://BUCKET/PREFIX. Give all members the same URL.", MAY_BE_SECRET),

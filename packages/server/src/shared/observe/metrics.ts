@@ -16,6 +16,7 @@ import {
   type LabelledFamilies,
   PeerHistograms,
 } from "./labelled-families.ts";
+import { type LimitFacts, limitFamilies } from "./limit-metrics.ts";
 import { type Labels, type MetricFamily, registerFamily, type Sample } from "./metric-family.ts";
 import { type NodeStats, statFamilies } from "./node-stats.ts";
 import { processFamilies } from "./process-metrics.ts";
@@ -28,7 +29,7 @@ import {
 } from "./server-histograms.ts";
 
 /** Facts that the metrics have as labels, in lines whose value is 1. */
-export interface NodeFacts extends RepairFacts, ClusterFacts {
+export interface NodeFacts extends LimitFacts, RepairFacts, ClusterFacts {
   /** "3.7.5" */
   readonly serverVersion: string;
   /** "v20.20.0" */
@@ -94,6 +95,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     alarmsFamily(() => facts),
     ...clusterFamilies(() => facts),
     ...repairFamilies(() => facts),
+    ...limitFamilies(() => facts),
     gatesFamily(options.featureGates),
     ...statFamilies(() => stats),
     ...resourceFamilies(options.budgets ?? (() => [])),
