@@ -199,6 +199,18 @@ function isFrom36(buffered: BufferedBackend): boolean {
   return major > 3 || (major === 3 && minor >= 6);
 }
 
+interface ContentParts {
+  readonly backend: Backend;
+  readonly engineDirectory: string | undefined;
+  readonly isNew: boolean;
+  readonly watchSink: WatchSink;
+  readonly grantedLeases: GrantedLeases;
+  readonly leaseTime: LeaseTime;
+  /** The counters of the content that this one replaces. */
+  readonly counters?: { readonly store: StoreCounters; readonly lessor: LessorCounters };
+  readonly signal: AbortSignal | undefined;
+}
+
 async function openContent(
   { options, beforeCommit, onScanError, sum }: OpenStoreOptions,
   {
@@ -210,17 +222,7 @@ async function openContent(
     grantedLeases,
     counters,
     signal,
-  }: {
-    readonly backend: Backend;
-    readonly engineDirectory: string | undefined;
-    readonly isNew: boolean;
-    readonly watchSink: WatchSink;
-    readonly grantedLeases: GrantedLeases;
-    readonly leaseTime: LeaseTime;
-    /** The counters of the content that this one replaces. */
-    readonly counters?: { readonly store: StoreCounters; readonly lessor: LessorCounters };
-    readonly signal: AbortSignal | undefined;
-  },
+  }: ContentParts,
 ): Promise<Content> {
   const { clock, logger, metrics } = options;
   const buffered = new BufferedBackend({

@@ -29,14 +29,22 @@ async function memberOf(bytesMax: number, limits?: CountLimits) {
   const identities = { follow() {} };
   const methods = new Map([
     ...new LeaseService({
-      ...{ clock, opened, shares, proposer, identities },
+      clock,
+      opened,
+      shares,
+      proposer,
+      identities,
       limits: { largeJobsMax: 1 },
       ids: { next: () => 1n },
       quota: { allows: () => true },
       responder: { withHeader() {} },
     } as unknown as LeaseServiceOptions).methods(),
     ...new WatchService({
-      ...{ clock, shares, identities, hub: opened.watchHub, prng: createPrng(1) },
+      clock,
+      shares,
+      identities,
+      hub: opened.watchHub,
+      prng: createPrng(1),
     } as unknown as WatchServiceOptions).methods(),
   ]);
   const grant = (client: string) => {
