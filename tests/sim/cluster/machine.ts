@@ -8,6 +8,7 @@ import {
   messageOf,
 } from "@kvorum/base";
 import type { Entry, Message } from "@kvorum/raft";
+import { DirectoryChanged } from "../../../packages/server/src/boot/join/empty-directory.ts";
 import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
 import type { MemberParts } from "../../../packages/server/src/boot/open-member.ts";
 import type {
@@ -19,9 +20,10 @@ import type { Member } from "../../../packages/server/src/process/member/member.
 import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.ts";
 import { isCorruption } from "../../../packages/server/src/state-machine/store/is-corruption.ts";
 import type { SimulatedStore } from "../../support/simulated-engine.ts";
-import { SimulatedMember } from "../../support/simulated-member.ts";
+import { PATHS, SimulatedMember } from "../../support/simulated-member.ts";
 import type { Network } from "./network.ts";
 import { SimulatedPeerClient } from "./peer-client.ts";
+import type { SimulatedBackup } from "./simulated-backup.ts";
 import { SimulatedTransport } from "./transport.ts";
 import type { World } from "./world.ts";
 
@@ -33,6 +35,9 @@ const JOIN_REFUSALS =
 export const UNNAMED_STORE = /has no data, but (\S+) exists beside it/;
 
 const DAMAGE_FOUND = /was removed or moved while this member ran|the store has diverged/;
+
+/** Where the data directory's volume is while it is not mounted. */
+const VOLUME = "/volume";
 
 const FILE_CHANGES = new Set([
   "open",
@@ -66,6 +71,7 @@ export interface MachineOptions {
   readonly events: EventEmitter<MachineEvents>;
   /** A stopped machine whose disk this one takes over. */
   readonly diskOf?: Machine | undefined;
+  readonly backup?: SimulatedBackup | undefined;
   /** Errors with which its process may end, and is not started again. */
   readonly mayEndWith?: RegExp;
 }
@@ -78,6 +84,7 @@ interface Process {
   parts?: MemberParts;
   repair?: RunningRepair | undefined;
   readonly givingUp: AbortController;
+  readonly flags: Partial<MemberOptions>;
   isServing: boolean;
   isStopping: boolean;
 }
@@ -137,7 +144,7 @@ export class Machine {
     if (this.isRunning || this.isRemoved || this.#holds > 0) return;
     this.#world.note(this.url, () => "starts");
     const givingUp = new AbortController();
-    const process: Process = { isServing: false, isStopping: false, givingUp };
+    const process: Process = { isServing: false, isStopping: false, givingUp, flags };
     this.#process = process;
     this.node
       .begin(
@@ -168,6 +175,20 @@ export class Machine {
     this.#world.note(this.url, () => "loses its disk");
     this.node = this.#newDisk();
     this.isRemoved = false;
+  }
+
+  /** Leaves an empty directory in place of the data directory. No process may run. */
+  async unmount(): Promise<void> {
+    const fs = this.node.fileSystem;
+    if ((await fs.stat(VOLUME)) !== undefined) await fs.remove(VOLUME, { recursive: true });
+    await fs.makeDirectory(VOLUME);
+    this.mount();
+  }
+
+  /** Undoes `unmount`, whatever runs. */
+  mount(): void {
+    this.#world.note(this.url, () => "mounts or unmounts its volume");
+    this.node.fileSystem.mount({ path: PATHS.path, source: VOLUME });
   }
 
   /** Stops gracefully, as on SIGTERM. */
@@ -233,17 +254,20 @@ export class Machine {
     const store = this.store!;
     if (!store.isDamaged && !store.isForgetful) this.isSuspect = false;
     this.#countReproposals(member);
-    member.observe((parts) => {
+    member.observe((parts, link) => {
       process.parts = parts;
+      const backup = this.#options.backup?.observer(member, parts, link);
       return {
+        stop: async () => {},
+        ...backup,
         onEntry: (entry) => {
           if (process !== this.#process) return;
+          backup?.onEntry(entry);
           for (const { peerUrls, clientUrls } of member.cluster.members()) {
             if (clientUrls.length > 0) this.hasSeenPublished.add(peerUrls[0]!);
           }
           events.emit("entry", this, entry);
         },
-        stop: async () => {},
       };
     });
     events.emit("opened", this, member);
@@ -251,6 +275,12 @@ export class Machine {
 
   #startFailed(process: Process, error: unknown): void {
     if (process !== this.#process || process.isStopping) return;
+    if (error instanceof DirectoryChanged) {
+      // As `startNode` does.
+      this.crash("keep");
+      this.start(process.flags);
+      return;
+    }
     const { signal } = process.givingUp;
     const isRefusal = error instanceof RepairError || UNNAMED_STORE.test(messageOf(error));
     if (signal.aborted && error === signal.reason) this.#world.reach("repair given up");
@@ -300,6 +330,7 @@ export class Machine {
       logger: { debug: log, info: log, warn: log, error: log, fatal: log },
       peerClient: new SimulatedPeerClient(this.#world, this.#network, { url, clock, isAlive }),
       createTransport: (options) => this.#createTransport(process, options),
+      watchBackup: this.#options.backup?.watch,
       onEmpty: (empty) => {
         if (!isAlive()) return;
         if (empty === undefined) this.#network.empties.delete(url);

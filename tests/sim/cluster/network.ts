@@ -6,6 +6,7 @@ import type {
 } from "../../../packages/server/src/replication/peer/http/handlers/join-handlers.ts";
 import type { DonationInbox } from "../../../packages/server/src/replication/peer/http/handlers/repair-handlers.ts";
 import { SnapshotBody } from "../../../packages/server/src/replication/peer/http/handlers/snapshot-body.ts";
+import type { Target } from "../../../packages/server/src/replication/peer/peer-client.ts";
 import { PeerError } from "../../../packages/server/src/replication/peer/peer-error.ts";
 import type { World } from "./world.ts";
 
@@ -37,6 +38,10 @@ export class Network<Listener> {
   inboxes = new Map<string, DonationInbox>();
   /** The processes that look for a cluster to join. Their peer port says only that. */
   readonly empties = new Map<string, EmptyMember>();
+  /** The addresses of each host name. */
+  readonly names = new Map<string, readonly string[]>();
+  /** The peer URLs behind each load balancer's URL. */
+  readonly balancers = new Map<string, readonly string[]>();
   /** Another network with the same URLs. Its processes, while they run, get the requests of repairs. */
   former: Network<Listener> | undefined;
   /** The probability that a message, a request or a response is lost. */
@@ -72,6 +77,15 @@ export class Network<Listener> {
     this.#cuts.clear();
     this.lossRate = 0;
     this.repeatRate = 0;
+  }
+
+  /** The peer URL of the machine that gets a new connection to this address of a URL. */
+  route({ url, address }: Pick<Target, "url" | "address">): string {
+    const dialed = address === undefined ? url : `http://${address}:${new URL(url).port}`;
+    const behind = this.balancers.get(dialed);
+    if (behind === undefined) return dialed;
+    const open = behind.filter((each) => this.listeners.has(each) || this.empties.has(each));
+    return this.#world.pick(open) ?? dialed;
   }
 
   /** One way. A lossy network also delays some packets by hundreds of milliseconds. */

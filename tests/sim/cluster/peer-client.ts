@@ -1,4 +1,5 @@
 import { joinpb } from "@kvorum/api";
+import type { BackupStanding } from "@kvorum/backup";
 import { type ClusterId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import {
@@ -77,10 +78,20 @@ export class SimulatedPeerClient extends PeerClient {
   }
 
   override async addressesOf({ url }: Target) {
-    return [new URL(url).hostname];
+    const { hostname } = new URL(url);
+    return [...(this.#network.names.get(hostname) ?? [hostname])];
   }
 
-  override async getPresence({ url, timeoutMs, signal }: Target, clusterId?: ClusterId) {
+  override getBackupStanding(target: Target) {
+    return this.#ask(
+      target,
+      ({ host }) => (host.backupStanding() as BackupStanding | undefined) ?? "none",
+    );
+  }
+
+  override async getPresence(target: Target, clusterId?: ClusterId) {
+    const { timeoutMs, signal } = target;
+    const url = this.#network.route(target);
     const { encode, decode } = joinpb.Presence;
     const response = this.#network.call(
       { ...this.#from, caller: clusterId === undefined ? undefined : { clusterId, peerUrls: [] } },
@@ -159,10 +170,10 @@ export class SimulatedPeerClient extends PeerClient {
   }
 
   #ask<Result>(
-    { url, timeoutMs }: Target,
+    target: Target,
     serve: (other: SimulatedTransport) => Result | Promise<Result>,
   ): Promise<Result> {
-    return this.#network.call(this.#from, url, serve, timeoutMs);
+    return this.#network.call(this.#from, this.#network.route(target), serve, target.timeoutMs);
   }
 }
 

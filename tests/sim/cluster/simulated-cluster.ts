@@ -3,8 +3,9 @@ import { ApiError, type DecodableType } from "@kvorum/api";
 import type { Caller } from "../../../packages/server/src/api/rpc/concurrency/local-client.ts";
 import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
 import type { Member } from "../../../packages/server/src/process/member/member.ts";
-import { Machine, type MachineEvents } from "./machine.ts";
+import { Machine, type MachineEvents, type MachineOptions } from "./machine.ts";
 import { Network } from "./network.ts";
+import type { SimulatedBackup } from "./simulated-backup.ts";
 import type { SimulatedTransport } from "./transport.ts";
 import type { World } from "./world.ts";
 
@@ -26,6 +27,9 @@ export interface ClusterOptions {
   readonly hasDamage: boolean;
   /** All machines run with --join, which lists the first ones. */
   readonly hasJoin?: boolean;
+  /** The machines have addresses of their own and the same port, so that a name can have several. */
+  readonly hasHosts?: boolean;
+  readonly backup?: SimulatedBackup | undefined;
   /** A stopped machine of another cluster, whose disk the first machine takes over. */
   readonly diskOf?: Machine;
 }
@@ -39,12 +43,15 @@ export class SimulatedCluster {
   readonly network: Network<SimulatedTransport>;
   readonly events = new EventEmitter<MachineEvents>();
   readonly #world: World;
+  readonly #options: ClusterOptions;
   readonly settings: Partial<MemberOptions>;
   /** The peer URLs of the members, as of the highest index that any member has applied. */
   #members: { readonly urls: readonly string[]; readonly index: number };
   #urls = 0;
 
-  constructor(world: World, { size, hasDamage, hasJoin, diskOf }: ClusterOptions) {
+  constructor(world: World, options: ClusterOptions) {
+    const { size, hasDamage, hasJoin, diskOf } = options;
+    this.#options = options;
     this.#world = world;
     this.network = new Network(world, world.pick([0.5, 2, 20])!);
     this.settings = {
@@ -74,7 +81,7 @@ export class SimulatedCluster {
       };
       this.#members = { urls: this.#members.urls, index: 0 };
     }
-    for (const url of this.#members.urls) this.#addMachine(url, "new", diskOf);
+    for (const url of this.#members.urls) this.#addMachine(url, "new", { diskOf });
   }
 
   /** The machines whose members take clients. */
@@ -95,12 +102,13 @@ export class SimulatedCluster {
   }
 
   newUrl(): string {
-    return `http://127.0.0.1:${++this.#urls}`;
+    const count = ++this.#urls;
+    return this.#options.hasHosts ? `http://10.0.0.${count}:2380` : `http://127.0.0.1:${count}`;
   }
 
   /** A further machine, which is no member and waits to be started. */
-  addMachine(): Machine {
-    return this.#addMachine(this.newUrl(), "existing");
+  addMachine(options?: Partial<MachineOptions>): Machine {
+    return this.#addMachine(this.newUrl(), "existing", options);
   }
 
   /** Learns the members, and starts a machine for each one that was added, as an operator would. */
@@ -144,7 +152,11 @@ export class SimulatedCluster {
     });
   }
 
-  #addMachine(url: string, initialClusterState: "new" | "existing", diskOf?: Machine): Machine {
+  #addMachine(
+    url: string,
+    initialClusterState: "new" | "existing",
+    options?: Partial<MachineOptions>,
+  ): Machine {
     const founders = this.#members.urls;
     const peerUrls = () => (initialClusterState === "new" ? founders : this.#members.urls);
     const initialCluster = () => new Map(peerUrls().map((each) => [each, [each]]));
@@ -153,7 +165,8 @@ export class SimulatedCluster {
       member: { ...this.settings, initialClusterState, initialCluster },
       peerUrls,
       events: this.events,
-      diskOf,
+      backup: this.#options.backup,
+      ...options,
     });
     this.machines.push(machine);
     return machine;
