@@ -12,6 +12,7 @@ const KEY_HISTORY = method(DiagnosticsDefinition, methods.keyHistory);
 const REVISION_TIMES = method(DiagnosticsDefinition, methods.revisionTimes);
 const REVISION_AT = method(DiagnosticsDefinition, methods.revisionAt);
 const ENGINE = method(DiagnosticsDefinition, methods.engine);
+const SELF_CHECK = method(DiagnosticsDefinition, methods.selfCheck);
 const { ClusterDefinition } = etcdserverpb;
 const MEMBER_LIST = method(ClusterDefinition, ClusterDefinition.methods.memberList);
 const NOT_LOAD = { "client-api-version": "3.7", "kvorum-console": "1" };
@@ -21,6 +22,7 @@ export type TrafficResponse = Response<kvorumpb.TrafficResponse>;
 export type KeyHistoryResponse = Response<kvorumpb.KeyHistoryResponse>;
 export type RevisionTimesResponse = Response<kvorumpb.RevisionTimesResponse>;
 export type EngineResponse = Response<kvorumpb.EngineResponse>;
+export type SelfCheckResponse = Response<kvorumpb.SelfCheckResponse>;
 export type RevisionAtResponse = Response<kvorumpb.RevisionAtResponse>;
 
 /**
@@ -55,6 +57,11 @@ export class Diagnostics {
   /** The member's storage engine. */
   async engine(options: EndpointCallOptions = {}): Promise<EngineResponse> {
     return received(await this.#transport.unary(ENGINE, {}, "read", options));
+  }
+
+  /** What the member finds wrong with its peers and certificates. It dials the peers for this. */
+  async selfCheck(options: EndpointCallOptions = {}): Promise<SelfCheckResponse> {
+    return received(await this.#transport.unary(SELF_CHECK, {}, "read", options));
   }
 
   /** The member list, for polling: it needs no quorum, and `traffic` doesn't count it as load. */

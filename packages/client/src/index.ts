@@ -23,6 +23,7 @@ export {
   type KeyHistoryResponse,
   type RevisionAtResponse,
   type RevisionTimesResponse,
+  type SelfCheckResponse,
   type TrafficResponse,
   type UsageResponse,
 } from "./diagnostics.ts";

@@ -95,6 +95,7 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
       peers: [{ id: 1n, name: "any", isLearner: false }],
       engine: "any",
       limits: features.includes("limits") ? { isFileValid: true, uses: [limit] } : undefined,
+      certificates: [{ flag: "any", position: 1, subject: "any", notBeforeMs: 0, notAfterMs: 0 }],
       corruption: "any",
       repairing: "any",
       lastRepair: { reason: "any", source: "any" },

@@ -216,6 +216,55 @@ export interface EngineResponse {
   settings: string;
 }
 
+export interface SelfCheckRequest {
+}
+
+export interface SelfCheckResponse {
+  header: ResponseHeader | undefined;
+  unreachableVoters: UnreachableVoter[];
+  /** Those of the last minute. */
+  strangers: Stranger[];
+  /** The URLs of --join at which a member without data waits. */
+  emptyUrls: string[];
+  /** The peer URLs that this member advertises, if its recorded ones differ and don't lead to it. */
+  movedToUrls: string[];
+  /**
+   * The learners that have served without a client listener. In the member list they look like
+   * joiners, which have a name and no client URL.
+   */
+  embeddedLearnerIds: bigint[];
+  /** The certificates and CAs in use. */
+  certificates: Certificate[];
+}
+
+export interface UnreachableVoter {
+  id: bigint;
+  reason: string;
+}
+
+/** A member of another cluster. */
+export interface Stranger {
+  clusterId: bigint;
+  /** Empty if a caller has named none. */
+  url: string;
+  /** It takes this member for one of its cluster. If false, it responds at a URL of --join. */
+  hasCalled: boolean;
+}
+
+export interface Certificate {
+  /** The flag that names its file, without the dashes. */
+  flag: string;
+  path: string;
+  /** In that file, from 1. */
+  position: number;
+  subject: string;
+  /** Since 1970. */
+  notBeforeMs: number;
+  notAfterMs: number;
+  /** Less than a tenth of its lifetime is left, or none. */
+  isExpiring: boolean;
+}
+
 function createBaseUsageRequest(): UsageRequest {
   return { prefix: NO_BYTES, depth: 0, limit: 0 };
 }
@@ -1975,6 +2024,482 @@ export const EngineResponse: MessageFns<EngineResponse> = {
   },
 };
 
+function createBaseSelfCheckRequest(): SelfCheckRequest {
+  return {};
+}
+
+export const SelfCheckRequest: MessageFns<SelfCheckRequest> = {
+  encode(_: SelfCheckRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SelfCheckRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSelfCheckRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SelfCheckRequest>): SelfCheckRequest {
+    return SelfCheckRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<SelfCheckRequest>): SelfCheckRequest {
+    const message = createBaseSelfCheckRequest();
+    return message;
+  },
+};
+
+function createBaseSelfCheckResponse(): SelfCheckResponse {
+  return {
+    header: undefined,
+    unreachableVoters: [],
+    strangers: [],
+    emptyUrls: [],
+    movedToUrls: [],
+    embeddedLearnerIds: [],
+    certificates: [],
+  };
+}
+
+export const SelfCheckResponse: MessageFns<SelfCheckResponse> = {
+  encode(message: SelfCheckResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.header !== undefined) {
+      ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.unreachableVoters) {
+      UnreachableVoter.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.strangers) {
+      Stranger.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.emptyUrls) {
+      writer.uint32(34).string(v!);
+    }
+    for (const v of message.movedToUrls) {
+      writer.uint32(42).string(v!);
+    }
+    if (message.embeddedLearnerIds.length !== 0) {
+      writer.uint32(50).fork();
+      for (const v of message.embeddedLearnerIds) {
+        if (BigInt.asUintN(64, v) !== v) {
+          throw new globalThis.Error("a value provided in array field embeddedLearnerIds of type uint64 is too large");
+        }
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    for (const v of message.certificates) {
+      Certificate.encode(v!, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SelfCheckResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSelfCheckResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.header = ResponseHeader.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.unreachableVoters.push(UnreachableVoter.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.strangers.push(Stranger.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.emptyUrls.push(reader.string());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.movedToUrls.push(reader.string());
+            continue;
+          }
+          case 6: {
+            if (tag === 48) {
+              message.embeddedLearnerIds.push(reader.uint64() as bigint);
+
+              continue;
+            }
+
+            if (tag === 50) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.embeddedLearnerIds.push(reader.uint64() as bigint);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.certificates.push(Certificate.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SelfCheckResponse>): SelfCheckResponse {
+    return SelfCheckResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SelfCheckResponse>): SelfCheckResponse {
+    const message = createBaseSelfCheckResponse();
+    message.header = (object.header !== undefined && object.header !== null)
+      ? ResponseHeader.fromPartial(object.header)
+      : undefined;
+    message.unreachableVoters = object.unreachableVoters?.map((e) => UnreachableVoter.fromPartial(e)) || [];
+    message.strangers = object.strangers?.map((e) => Stranger.fromPartial(e)) || [];
+    message.emptyUrls = object.emptyUrls?.map((e) => e) || [];
+    message.movedToUrls = object.movedToUrls?.map((e) => e) || [];
+    message.embeddedLearnerIds = object.embeddedLearnerIds?.map((e) => BigInt(e)) || [];
+    message.certificates = object.certificates?.map((e) => Certificate.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseUnreachableVoter(): UnreachableVoter {
+  return { id: 0n, reason: "" };
+}
+
+export const UnreachableVoter: MessageFns<UnreachableVoter> = {
+  encode(message: UnreachableVoter, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0n) {
+      if (BigInt.asUintN(64, message.id) !== message.id) {
+        throw new globalThis.Error("value provided for field message.id of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.id);
+    }
+    if (message.reason !== "") {
+      writer.uint32(18).string(message.reason);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): UnreachableVoter {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseUnreachableVoter();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<UnreachableVoter>): UnreachableVoter {
+    return UnreachableVoter.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<UnreachableVoter>): UnreachableVoter {
+    const message = createBaseUnreachableVoter();
+    message.id = (object.id !== undefined && object.id !== null) ? BigInt(object.id) : 0n;
+    message.reason = object.reason ?? "";
+    return message;
+  },
+};
+
+function createBaseStranger(): Stranger {
+  return { clusterId: 0n, url: "", hasCalled: false };
+}
+
+export const Stranger: MessageFns<Stranger> = {
+  encode(message: Stranger, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.clusterId !== 0n) {
+      if (BigInt.asUintN(64, message.clusterId) !== message.clusterId) {
+        throw new globalThis.Error("value provided for field message.clusterId of type uint64 too large");
+      }
+      writer.uint32(8).uint64(message.clusterId);
+    }
+    if (message.url !== "") {
+      writer.uint32(18).string(message.url);
+    }
+    if (message.hasCalled !== false) {
+      writer.uint32(24).bool(message.hasCalled);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Stranger {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseStranger();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.clusterId = reader.uint64() as bigint;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.url = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hasCalled = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Stranger>): Stranger {
+    return Stranger.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Stranger>): Stranger {
+    const message = createBaseStranger();
+    message.clusterId = (object.clusterId !== undefined && object.clusterId !== null) ? BigInt(object.clusterId) : 0n;
+    message.url = object.url ?? "";
+    message.hasCalled = object.hasCalled ?? false;
+    return message;
+  },
+};
+
+function createBaseCertificate(): Certificate {
+  return { flag: "", path: "", position: 0, subject: "", notBeforeMs: 0, notAfterMs: 0, isExpiring: false };
+}
+
+export const Certificate: MessageFns<Certificate> = {
+  encode(message: Certificate, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.flag !== "") {
+      writer.uint32(10).string(message.flag);
+    }
+    if (message.path !== "") {
+      writer.uint32(18).string(message.path);
+    }
+    if (message.position !== 0) {
+      writer.uint32(24).uint32(message.position);
+    }
+    if (message.subject !== "") {
+      writer.uint32(34).string(message.subject);
+    }
+    if (message.notBeforeMs !== 0) {
+      writeNumber(writer.uint32(40), "int64", message.notBeforeMs);
+    }
+    if (message.notAfterMs !== 0) {
+      writeNumber(writer.uint32(48), "int64", message.notAfterMs);
+    }
+    if (message.isExpiring !== false) {
+      writer.uint32(56).bool(message.isExpiring);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Certificate {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCertificate();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.flag = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.position = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.subject = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.notBeforeMs = readNumber(reader, "int64");
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.notAfterMs = readNumber(reader, "int64");
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isExpiring = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Certificate>): Certificate {
+    return Certificate.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Certificate>): Certificate {
+    const message = createBaseCertificate();
+    message.flag = object.flag ?? "";
+    message.path = object.path ?? "";
+    message.position = object.position ?? 0;
+    message.subject = object.subject ?? "";
+    message.notBeforeMs = object.notBeforeMs ?? 0;
+    message.notAfterMs = object.notAfterMs ?? 0;
+    message.isExpiring = object.isExpiring ?? false;
+    return message;
+  },
+};
+
 /**
  * Kvorum's own service; etcd answers Unimplemented. Each call is answered by the member that gets
  * it, from its own state, and none enters the Raft log.
@@ -2035,6 +2560,18 @@ export const DiagnosticsDefinition = {
       requestType: EngineRequest as typeof EngineRequest,
       requestStream: false,
       responseType: EngineResponse as typeof EngineResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * What this member finds wrong with its peers and certificates. It dials the peers for this, which
+     * can take seconds. Needs the root role.
+     */
+    selfCheck: {
+      name: "SelfCheck",
+      requestType: SelfCheckRequest as typeof SelfCheckRequest,
+      requestStream: false,
+      responseType: SelfCheckResponse as typeof SelfCheckResponse,
       responseStream: false,
       options: {},
     },

@@ -1,3 +1,4 @@
+import type { kvorumpb } from "@kvorum/api";
 import type { DirectoryLock } from "@kvorum/backends";
 import type { ApiOptions } from "../api/rpc/api-options.ts";
 import type { EmptyMember } from "../replication/peer/http/handlers/join-handlers.ts";
@@ -59,6 +60,8 @@ export interface MemberOptions extends ApiOptions {
   readonly exitsForRepair?: boolean;
   /** --scrub-interval; 0 or absent: never. */
   readonly scrubIntervalMs?: number;
+  /** The certificates and CAs that the host uses; absent: none. */
+  readonly certificates?: () => kvorumpb.Certificate[];
   readonly slowApplyMs: number;
   readonly slowRequestMs: number;
   /** This member was permanently removed from its cluster: the host stops it and exits. */

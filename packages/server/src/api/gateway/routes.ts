@@ -79,6 +79,7 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "diagnostics/revisiontimes": "RevisionTimes",
     "diagnostics/revisionat": "RevisionAt",
     "diagnostics/engine": "Engine",
+    "diagnostics/selfcheck": "SelfCheck",
   },
 };
 

@@ -10,6 +10,7 @@ import type { UsageLimits } from "../../api/rpc/limits/usage-limits.ts";
 import { sendBufferOf } from "../../api/rpc/response/read-admission.ts";
 import type { Responder } from "../../api/rpc/response/responder.ts";
 import type { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
+import type { PeerCheck } from "../../replication/link/peer-check.ts";
 import { WorkQueue } from "../../shared/admission/work-queue.ts";
 import { refuse } from "../../state-machine/auth/auth-applier.ts";
 import { type AuthInfo, NOBODY } from "../../state-machine/auth/auth-info.ts";
@@ -29,6 +30,8 @@ export interface DiagnosticsServiceOptions {
   readonly traffic: Traffic;
   readonly limits?: UsageLimits | undefined;
   readonly engine: Pick<FastEngine, "name" | "settings">;
+  readonly peerCheck: Pick<PeerCheck, "report">;
+  readonly certificates: (() => kvorumpb.Certificate[]) | undefined;
 }
 
 interface AskedKeyHistory {
@@ -50,11 +53,13 @@ const UNKNOWN_TIME = {
 export class DiagnosticsService {
   readonly #options: DiagnosticsServiceOptions;
   readonly #scans: Semaphore;
+  readonly #selfChecks: Semaphore;
   readonly #keyHistoryQueue: WorkQueue;
 
   constructor(options: DiagnosticsServiceOptions) {
     this.#options = options;
     this.#scans = new Semaphore("diagnostics", limits.usageScansMax, options.clock);
+    this.#selfChecks = new Semaphore("diagnostics", limits.selfChecksMax, options.clock);
     this.#keyHistoryQueue = new WorkQueue("diagnostics", options.clock);
   }
 
@@ -75,6 +80,7 @@ export class DiagnosticsService {
       method("RevisionTimes", (call, message) => this.#revisionTimes(call, message)),
       method("RevisionAt", (call, message) => this.#revisionAt(call, message)),
       method("Engine", (call) => this.#engine(call)),
+      method("SelfCheck", (call) => this.#selfCheck(call)),
     ];
   }
 
@@ -83,6 +89,14 @@ export class DiagnosticsService {
     const { name, settings = "" } = engine;
     const body = kvorumpb.EngineResponse.encode({ header: undefined, name, settings });
     call.respond(responder.withHeader(body.finish()));
+  }
+
+  async #selfCheck(call: UnaryCall): Promise<void> {
+    const { responder, peerCheck, certificates } = this.#options;
+    const report = await this.#selfChecks.run(() => peerCheck.report(), call);
+    if (report === undefined || call.cancelled) return;
+    const body = { header: undefined, ...report, certificates: certificates?.() ?? [] };
+    call.respond(responder.withHeader(kvorumpb.SelfCheckResponse.encode(body).finish()));
   }
 
   /** Needs no quorum: a cluster that is in trouble can still be asked. */

@@ -2,6 +2,8 @@
 export const diagnosticsLimits = {
   /** Usage scans that run at once. They share one thread, so more would only delay all of them. */
   usageScansMax: 2,
+  /** Self-checks that run at once. Each opens a connection to every peer. */
+  selfChecksMax: 2,
   /**
    * Rows in each list of a usage response. At the maximum, a response is below gRPC's usual 4 MiB.
    */

@@ -25,6 +25,7 @@ import { Consensus } from "../../replication/consensus/consensus.ts";
 import { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.ts";
 import { ProposalIds } from "../../replication/consensus/proposals/proposal-ids.ts";
 import { LeaseAuthority } from "../../replication/lease/lease-authority.ts";
+import type { PeerCheck } from "../../replication/link/peer-check.ts";
 import { PeerLink } from "../../replication/link/peer-link.ts";
 import { applyConfChange } from "../../replication/membership/apply-conf-change.ts";
 import { isStorageVersion } from "../../replication/membership/version-monitor.ts";
@@ -228,6 +229,11 @@ export class Member {
    */
   noticeCorruption(error: unknown): void {
     this.#parts.corruption.notice(error);
+  }
+
+  /** The host runs its `watch`. */
+  get peerCheck(): PeerCheck {
+    return this.#peers.check;
   }
 
   /** The past repairs of this member's store, oldest first. */
@@ -545,6 +551,8 @@ export class Member {
           times: this.revisionTimes,
           traffic: this.requests.traffic,
           engine: options.engine,
+          peerCheck: this.peerCheck,
+          certificates: options.certificates,
         }).methods(),
     });
   }

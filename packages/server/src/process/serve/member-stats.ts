@@ -8,6 +8,8 @@ import type { Member } from "../member/member.ts";
 import { alarmName } from "../member/member-status.ts";
 import type { MemoryBudgets } from "./memory-budgets.ts";
 
+const flag = (value: boolean) => (value ? 1 : 0);
+
 /** The single numbers of the metrics, from the counters of the member's parts. */
 export function statsOf(member: Member): NodeStats {
   const { consensus, store: opened, grpc, gateway, quota } = member;
@@ -21,7 +23,6 @@ export function statsOf(member: Member): NodeStats {
   const counts = member.counts();
   const defragmentation = member.maintenance.defragmentProgress;
   const lastRepair = member.repairs.at(-1);
-  const flag = (value: boolean) => (value ? 1 : 0);
   return {
     authRevision: opened.auth.revision,
     leasesGranted: leases.granted,
@@ -74,6 +75,7 @@ export function statsOf(member: Member): NodeStats {
     isCorrupt: flag(member.corruption !== undefined),
     ...(counts.lastScrubMs !== undefined && { lastScrubSeconds: counts.lastScrubMs / 1000 }),
     refusedPeers: counts.refusedPeers,
+    otherClusters: new Set(member.peerCheck.strangers.recent().map((one) => one.clusterId)).size,
     divergedPeers: counts.divergedPeers,
     repairs: member.repairs.length,
     ...(lastRepair && { lastRepairSeconds: lastRepair.timeMs / 1000 }),

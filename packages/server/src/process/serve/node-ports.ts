@@ -16,6 +16,7 @@ import type { HealthOptions } from "../../shared/http/health.ts";
 import type { NodeHealth } from "../../shared/http/node-health.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { Metrics } from "../../shared/observe/metrics.ts";
+import { CertificateWatch } from "../../shared/tls/certificate-watch.ts";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.ts";
 import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connection-limit.ts";
 import type { PeerListener } from "../listen/peer-listener.ts";
@@ -65,6 +66,7 @@ export class NodePorts {
   readonly listening: readonly Listening[];
   /** The member charges its calls, watchers and leases to the same budget. */
   readonly clientMemory: ClientMemory;
+  readonly certificates: CertificateWatch;
   readonly #options: NodePortsOptions;
   readonly #peerPorts: readonly PeerListener[];
   readonly #connectionLimit: ConnectionLimit;
@@ -102,6 +104,7 @@ export class NodePorts {
     this.#options = options;
     this.listening = bound.listening;
     this.clientMemory = bound.clientMemory;
+    this.certificates = new CertificateWatch({ ...options, clock: nodeClock });
     this.#peerPorts = bound.peerPorts;
     this.#connectionLimit = bound.connectionLimit;
     this.#starting = new StartingHandler(() => options.repair.running?.inbox);
@@ -219,6 +222,7 @@ export class NodePorts {
 
   /** Ends every connection of the node at once. */
   close(): void {
+    this.certificates.stop();
     for (const { listener } of this.listening) listener.close();
     for (const port of this.#peerPorts) port.close();
   }

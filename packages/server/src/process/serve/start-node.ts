@@ -101,6 +101,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   });
   const ports: NodePorts = await NodePorts.bind({ ...options, repair });
   const { clientMemory } = ports;
+  const certificates = () => ports.certificates.list();
   let member: Member | undefined;
   let outputs: RequestOutputs | undefined;
   const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
@@ -112,7 +113,10 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     families: backup?.families,
     stats: () => ({ ...(member && statsOf(member)), isServing: Number(ports.servesClients) }),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets, clientMemory)),
-    facts: () => factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
+    facts: () => ({
+      ...factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
+      certificates: certificates(),
+    }),
   });
   const { onFault, onRemoved, signal } = options;
   try {
@@ -125,18 +129,31 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
       member = opened;
       member.requests.attach(outputs!);
       backup?.attach(opened);
+      opened.peerCheck.watch().catch(onFault);
       ports.serveOpened({ member, metrics }, peerHandler);
     };
     const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors, clientMemory });
     await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
     const onEmpty = (empty: EmptyMember | undefined) => ports.serveWhileEmpty(empty, metrics);
-    member = await startMember({ ...memberOptions, limitsFile, onEmpty }, onOpened, repair);
+    const hosted = { ...memberOptions, limitsFile, certificates, onEmpty };
+    member = await startMember(hosted, onOpened, repair);
   } catch (error) {
     ports.close();
     await outputs?.close();
     if (error instanceof StartError && error.level === "error") throw error;
     throw new StartError("discovery failed", explained(error, ports, signal), { cause: error });
   }
+  const served = await serveClients({ member, metrics }, ports, options);
+  startLog.serving(hexId(member.id));
+  return { ...running(served, ports), engine: chosen.label, uiUrl: served.ui && ports.uiUrl };
+}
+
+/** Opens the optional APIs, and hands the client ports to the member. */
+async function serveClients(
+  { member, metrics }: Pick<Served, "member" | "metrics">,
+  ports: NodePorts,
+  { config, logger }: NodeOptions,
+): Promise<Served> {
   const v2 = config.http.servesV2 ? await openV2(member, config, logger) : undefined;
   // The console calls the API in JSON.
   const servesUi = config.http.servesUi && config.grpc.gateway;
@@ -144,9 +161,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const ui = servesUi ? uiOfMember({ member, config, logger, metricsText }) : undefined;
   warnOfStored(member, config, logger);
   ports.serveClients({ member, metrics, v2, ui });
-  startLog.serving(hexId(member.id));
-  const uiUrl = ui && ports.uiUrl;
-  return { ...running({ member, v2, ui }, ports), engine: chosen.label, uiUrl };
+  return { member, metrics, v2, ui };
 }
 
 function openLimitsFile({ config, logger }: NodeOptions): LimitsFile | undefined {

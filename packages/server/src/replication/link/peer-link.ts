@@ -20,6 +20,7 @@ import { PeerTransport } from "../peer/peer-transport.ts";
 import type { TakenForms } from "../peer/snapshot/snapshot-form.ts";
 import type { MemberTransport, ReplicationOptions } from "../replication-options.ts";
 import type { HistoryGuard } from "./history-guard.ts";
+import { PeerCheck } from "./peer-check.ts";
 import { PeerResponder, type PeerResponderOptions } from "./peer-responder.ts";
 import { SnapshotExchange, type SnapshotExchangeOptions } from "./snapshot-exchange.ts";
 
@@ -57,6 +58,7 @@ export interface PeerLinkOptions extends Omit<PeerResponderOptions, "consensus" 
 export class PeerLink implements Peers {
   /** For the peer port. */
   readonly handle: RequestListener;
+  readonly check: PeerCheck;
   readonly #options: PeerLinkOptions;
   readonly #transport: MemberTransport;
   readonly #snapshots: SnapshotExchange;
@@ -106,6 +108,7 @@ export class PeerLink implements Peers {
         backupStanding: options.backupStanding,
         sponsor: options.sponsor,
         onRemoved,
+        onStranger: (stranger) => this.check.strangers.note(stranger),
         members: () => responder().members(),
         promote: (other, token) => responder().promote(other, token),
         hashKv: (revision, caller) => responder().hashKv(revision, caller),
@@ -119,6 +122,7 @@ export class PeerLink implements Peers {
     this.handle = this.#transport.handle;
     this.#snapshots = new SnapshotExchange({ ...options, transport: this.#transport });
     this.#donor = options.donor;
+    this.check = this.#wireCheck();
   }
 
   send(all: readonly Message[]): void {
@@ -210,6 +214,16 @@ export class PeerLink implements Peers {
     this.#kept.close();
     await Promise.all([this.#transport.stop(), this.#donor.stop()]);
     this.#snapshots.stop();
+  }
+
+  #wireCheck(): PeerCheck {
+    return new PeerCheck({
+      ...this.#options,
+      isConnected: (id) => this.connectedSinceMs(id) !== undefined,
+      hasAllStreams: (id) =>
+        this.#transport.stat().peers.some((peer) => peer.id === id && peer.hasAllStreams),
+      signal: this.#stopping.signal,
+    });
   }
 
   #step(message: Message): void {

@@ -55,6 +55,12 @@ export const peerLimits = {
   snapshotResponseTimeoutMs: 300_000,
   /** Members known only from the headers of their requests. */
   remotesMax: 128,
+  /** Between two looks for other clusters at the URLs of --join, and for a changed peer URL. */
+  peerCheckMs: 5_000,
+  /** How long a member of another cluster is reported after it was last seen. */
+  strangerMs: 60_000,
+  /** Between two log lines about the same stranger, or about a changed peer URL. */
+  reminderMs: 60_000,
   /** Body of a response that is either empty or an error's text. */
   responseBytesMax: 64 * 1024,
   /** Period of the probes of each peer. Source: etcd proberInterval. */

@@ -31,6 +31,7 @@ import {
   headerOf,
   type LocalIdentity,
   parseHexId,
+  RESPONDER_HEADER,
   requestHeaders,
   TIMEOUT_HEADER,
 } from "./http/peer-headers.ts";
@@ -54,6 +55,10 @@ export interface PeerClientOptions {
 /** A cluster as one of its members describes it. */
 export interface RemoteCluster {
   readonly clusterId: ClusterId;
+  /** The member that has responded, if it says so. */
+  readonly responderId?: MemberId | undefined;
+  /** The peer URLs that it advertises, joined by commas; empty if it doesn't say. */
+  readonly responderUrls?: string;
   /** At least one. */
   readonly members: readonly ClusterMember[];
 }
@@ -118,7 +123,7 @@ export class PeerClient {
     signal?: AbortSignal,
   ): Promise<RemoteCluster> {
     const ask = (url: string, ended: AbortSignal) =>
-      this.#getMembersAt({ url, timeoutMs, signal: ended });
+      this.getMembersAt({ url, timeoutMs, signal: ended });
     const found = await firstResponse(urls, ask, {
       clock: this.#clock,
       signal,
@@ -129,13 +134,14 @@ export class PeerClient {
     throw new PeerError("UNREACHABLE", text);
   }
 
-  async #getMembersAt(target: Target): Promise<RemoteCluster> {
+  async getMembersAt(target: Target): Promise<RemoteCluster> {
     const { headers, body } = await this.#get(target, "/members");
     const members = parseMembers(body.toString("utf8"));
     const clusterId = parseHexId(headerOf(headers, "x-etcd-cluster-id"));
     if (clusterId === undefined) throw new PeerError("MALFORMED", "no cluster ID");
     if (members.length === 0) throw new PeerError("REFUSED", "it knows no members yet");
-    return { clusterId, members };
+    const responderId = parseHexId(headerOf(headers, RESPONDER_HEADER.toLowerCase()));
+    return { clusterId, responderId, responderUrls: headerOf(headers, "x-peerurls"), members };
   }
 
   async getVersion(target: Target): Promise<RemoteVersions> {

@@ -1,4 +1,4 @@
-import type { joinpb } from "@kvorum/api";
+import type { joinpb, kvorumpb } from "@kvorum/api";
 import type { Coding } from "@kvorum/backends/recordstream";
 import type { LeaseId, MainRevision, MemberId } from "@kvorum/base";
 import type { HashCaller } from "@kvorum/mvcc";
@@ -42,6 +42,8 @@ export interface PeerHost extends PeerQueries {
   backupStanding(): object | undefined;
   /** Undefined if this member runs without --join. */
   sponsor(): PeerSponsor | undefined;
+  /** A member of another cluster has sent a Raft request. */
+  onStranger(stranger: kvorumpb.Stranger): void;
   /** Another member says that this one was removed from the cluster for good. May come repeatedly. */
   onRemoved(): void;
 }

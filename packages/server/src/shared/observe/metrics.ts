@@ -9,6 +9,7 @@ import {
   gates,
   STAGE_OF_GROUP,
 } from "../config/feature-gates.ts";
+import { type CertificateFacts, certificateFamilies } from "./certificate-metrics.ts";
 import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.ts";
 import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.ts";
 import {
@@ -29,7 +30,7 @@ import {
 } from "./server-histograms.ts";
 
 /** Facts that the metrics have as labels, in lines whose value is 1. */
-export interface NodeFacts extends LimitFacts, RepairFacts, ClusterFacts {
+export interface NodeFacts extends CertificateFacts, LimitFacts, RepairFacts, ClusterFacts {
   /** "3.7.5" */
   readonly serverVersion: string;
   /** "v20.20.0" */
@@ -93,6 +94,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     ...factFamilies(() => facts),
     buildFamily(),
     alarmsFamily(() => facts),
+    ...certificateFamilies(() => facts),
     ...clusterFamilies(() => facts),
     ...repairFamilies(() => facts),
     ...limitFamilies(() => facts),

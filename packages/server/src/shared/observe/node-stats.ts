@@ -67,6 +67,7 @@ const table = [
   row("defragTotalBytes", "gauge", "kvorum_defrag_total_bytes", "Total bytes that the running defragmentation must process; absent while none runs."),
   row("isCorrupt", "gauge", "kvorum_store_corrupt", "1 while the member serves from a store in which it has found corruption."),
   row("refusedPeers", "gauge", "kvorum_peers_of_other_history", "Members that respond, but are refused since they are of another history than this one."),
+  row("otherClusters", "gauge", "kvorum_other_clusters", "Other clusters that have called this member in the last minute, or responded at a URL of its --join."),
   row("divergedPeers", "gauge", "kvorum_peers_diverged", "Members that have written other data than this one for the same entries."),
   row("lastScrubSeconds", "gauge", "kvorum_scrub_last_success_timestamp_seconds", "Time when the store last passed a scrub, seconds since the epoch; absent before the first."),
   row("repairs", "counter", "kvorum_repairs_total", "Repairs of this member's store, across restarts; the last 100 are counted."),

@@ -39,6 +39,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   [`${DIAGNOSTICS}/RevisionAt`]: "user",
   [`${DIAGNOSTICS}/Engine`]: "user",
   [`${DIAGNOSTICS}/RevisionTimes`]: "user",
+  [`${DIAGNOSTICS}/SelfCheck`]: "admin",
   [`${DIAGNOSTICS}/Traffic`]: "admin",
 };
 

@@ -29,6 +29,7 @@ const LEARNER_METHODS: ReadonlySet<string> = new Set([
   SNAPSHOT,
   "/etcdserverpb.Maintenance/Defragment",
   "/kvorumpb.Diagnostics/Engine",
+  "/kvorumpb.Diagnostics/SelfCheck",
   "/kvorumpb.Diagnostics/Traffic",
   "/kvorumpb.Diagnostics/Usage",
   RANGE,

@@ -120,3 +120,9 @@ function isOlder(left: Version, right: Version): boolean {
 
 /** On a request for a hash: how many milliseconds the member will wait. etcd ignores it. */
 export const TIMEOUT_HEADER = "X-Kvorum-Timeout-Ms";
+
+/**
+ * On the response to GET /members: the member that responds. Its advertised URLs are in X-PeerURLs.
+ * etcd and 0.6.0 send neither.
+ */
+export const RESPONDER_HEADER = "X-Kvorum-Member-ID";

@@ -36,6 +36,7 @@ export class RecordingHost implements PeerHost {
   donate: PeerHost["donate"] = () => {
     throw new Error("no repair expected");
   };
+  onStranger: PeerHost["onStranger"] = () => {};
   sponsor: PeerHost["sponsor"] = () => undefined;
   version: PeerHost["version"] = () => ({ cluster: "3.7.0", storage: "3.7.0" });
   backupStanding: PeerHost["backupStanding"] = () => undefined;

@@ -6,7 +6,7 @@ import { membersToJson } from "../../codec/members-json.ts";
 import { decodeNumbers, encodeNumbers, RENEWALS_PATH } from "../../codec/renewals-codec.ts";
 import { REPAIR_PATH } from "../../codec/repair-codec.ts";
 import type { LeaseRefusal, PeerHashResponse } from "../../peer-host.ts";
-import { headerOf, TIMEOUT_HEADER } from "../peer-headers.ts";
+import { headerOf, RESPONDER_HEADER, TIMEOUT_HEADER } from "../peer-headers.ts";
 import { decoded, readRequest, respondBytes } from "./bodies.ts";
 import type { Exchange, HandlerParts } from "./exchange.ts";
 import { JOIN_PATH, serveJoin } from "./join-handlers.ts";
@@ -69,6 +69,8 @@ function serveMembers({ local, host }: HandlerParts, exchange: Exchange): void {
   const { response } = exchange;
   const members = host.members();
   response.setHeader("X-Etcd-Cluster-ID", hexId(local.clusterId));
+  response.setHeader(RESPONDER_HEADER, hexId(local.memberId));
+  response.setHeader("X-PeerURLs", local.ownPeerUrls.join());
   // A joining member's list is empty or outdated. After a refusal the asker tries another member.
   if (members.some(({ id }) => id === local.memberId))
     respond(response, "application/json", membersToJson(members));

@@ -16,7 +16,7 @@ export function refuseMethod({ request, response }: Exchange, allowed: "GET" | "
 
 /** Refuses members of other clusters, histories and incompatible versions; true when it did. */
 export function refuseStranger(parts: HandlerParts, exchange: Exchange): boolean {
-  const { local, logger } = parts;
+  const { local, host, logger } = parts;
   const { headers } = exchange.request;
   const refusal = findClusterRefusal(headers, local);
   if (refusal === undefined) {
@@ -24,6 +24,9 @@ export function refuseStranger(parts: HandlerParts, exchange: Exchange): boolean
     if (isRefused) respondError(exchange.response, 412, HISTORY_MISMATCH);
     return isRefused;
   }
+  const clusterId = parseHexId(headerOf(headers, "x-etcd-cluster-id"));
+  if (clusterId !== undefined && clusterId !== local.clusterId)
+    host.onStranger({ clusterId, url: senderUrls(exchange.request).join(), hasCalled: true });
   logger.warn(refusal.message, {
     "local-member-id": hexId(local.memberId),
     "local-member-cluster-id": hexId(local.clusterId),
