@@ -110,6 +110,30 @@ groups:
           summary: "{{ $labels.instance }} has restarted more than 3 times in 15 minutes."
           description: Look for lines of the level fatal in its log, and for a lack of memory.
 
+      - alert: KvorumOtherCluster
+        expr: kvorum_cluster_info and ignoring (raft_cluster) kvorum_other_clusters > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Another cluster calls {{ $labels.instance }}, or responds at a URL of its --join."
+          description: Run kvorumctl check cluster, and see docs/operations/cluster.md#two-clusters.
+
+      # Less than a tenth of the lifetime is left, so a certificate that is renewed in time is quiet.
+      - alert: KvorumCertificateExpires
+        expr: |
+          (
+            kvorum_certificate_not_after_timestamp_seconds - time() < 0.1 * (
+              kvorum_certificate_not_after_timestamp_seconds
+              - kvorum_certificate_not_before_timestamp_seconds
+            )
+          ) * ignoring (raft_cluster, flag, position, subject)
+          group_left (raft_cluster) kvorum:member_scraped:timestamp
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The certificate {{ $labels.subject }} in --{{ $labels.flag }} of {{ $labels.instance }} expires soon, or has expired."
+          description: See docs/operations/tls.md#renewing-a-certificate.
+
   - name: kvorum-store
     rules:
       # A member reclaims unused space by itself well below this.

@@ -27,6 +27,8 @@ const peer = (labels: string) => `kvorum_peer_info{Remote="b",${labels}}`;
 const active = 'etcd_network_active_peers{Local="a",Remote="b"}';
 const unary = (code: string, method = "Put") =>
   `grpc_server_handled_total{grpc_type="unary",grpc_service="any",grpc_method="${method}",grpc_code="${code}"}`;
+const certificate = (end: string) =>
+  `kvorum_certificate_${end}_timestamp_seconds{flag="cert-file",position="1",subject="CN=a"}`;
 const syncs = (le: string) => `etcd_disk_wal_fsync_duration_seconds_bucket{le="${le}"}`;
 
 type Case = readonly [alert: string, ...inputs: Input[]];
@@ -64,6 +66,19 @@ const CASES: readonly Case[] = [
   ["KvorumStoreCorrupt", ["kvorum_store_corrupt", ONE, ZERO]],
   ["KvorumStoreRepaired", ["kvorum_last_repair_timestamp_seconds", steady(60), steady(-3_600)]],
   ["KvorumPeerOfOtherHistory", ["kvorum_peers_of_other_history", ONE, ZERO]],
+  ["KvorumOtherCluster", ["kvorum_other_clusters", ONE, ZERO]],
+  // A week is left of a year. The sound certificate lives for an hour, and has ten minutes left.
+  [
+    "KvorumCertificateExpires",
+    [certificate("not_before"), steady(-30_900_000), steady(-1_800)],
+    [certificate("not_after"), steady(600_000), steady(1_800)],
+  ],
+  // It has expired. The sound one was renewed in minute 10.
+  [
+    "KvorumCertificateExpires",
+    [certificate("not_before"), steady(-3_600), "-3600x9 600x20"],
+    [certificate("not_after"), steady(60), "60x9 4200x20"],
+  ],
   ["KvorumPeerDiverged", ["kvorum_peers_diverged", ONE, ZERO]],
   ["KvorumOverloaded", ["etcd_server_proposals_pending", steady(2_000), briefly(2_000)]],
   ...["DeadlineExceeded", "Canceled", "Unavailable"].map(
