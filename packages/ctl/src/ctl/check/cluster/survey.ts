@@ -5,6 +5,7 @@ import {
   type ClientOptions,
   type Member,
   type MemberListResponse,
+  type SelfCheckResponse,
   type StatusResponse,
 } from "@kvorum/client";
 import { failure } from "../../../cli/ctl-error.ts";
@@ -29,6 +30,8 @@ export interface Finding {
   readonly status?: StatusResponse | undefined;
   /** Undefined for etcd, which doesn't name its engine. */
   readonly engine?: { readonly name: string; readonly settings: string } | undefined;
+  /** Undefined for etcd and for Kvorum 0.6.0. */
+  readonly selfCheck?: SelfCheckResponse | undefined;
 }
 
 export interface Survey {
@@ -41,6 +44,8 @@ export interface Survey {
 
 /** etcd refuses a token until it has applied the login, which it does later than the leader. */
 const LOGIN_SPREAD_MS = 500;
+/** A member's self-check may first wait this long for its silent peers. */
+const SELF_CHECK_MS = 10_000;
 
 /** Asks all members of a cluster once. Its links work until it is disposed of. */
 export class Surveyor implements Disposable {
@@ -83,11 +88,27 @@ export class Surveyor implements Disposable {
       .map((link) => `${link.endpoint} belongs to another cluster, ${hexId(link.clusterId)}`);
     if (typeof current === "string")
       problems.push(`no quorum confirms the member list: ${current}`);
+    else problems.push(...(await this.#findChange(current)));
     return { clusterId, findings, problems };
   }
 
   [Symbol.dispose](): void {
     for (const client of this.#clients) client.close();
+  }
+
+  /** A joiner that was admitted or promoted during the survey may be in no member's report. */
+  async #findChange(before: MemberListResponse): Promise<string[]> {
+    const after = await this.#list({ serializable: false });
+    if (typeof after === "string") return [`no quorum confirms the member list: ${after}`];
+    const rolesOf = ({ members }: MemberListResponse) =>
+      members
+        .map(({ ID, isLearner }) => `${ID} ${isLearner}`)
+        .toSorted()
+        .join();
+    // Endpoints of different clusters are reported as such.
+    const isSame =
+      after.header.clusterId !== before.header.clusterId || rolesOf(after) === rolesOf(before);
+    return isSame ? [] : ["the members changed during the check"];
   }
 
   /** The first list that an endpoint gives, or why none does. */
@@ -138,14 +159,15 @@ export class Surveyor implements Disposable {
     const errors: unknown[] = [];
     const ask = <Response extends Pick<StatusResponse, "header">>(asked: Promise<Response>) =>
       asked.then((response) => verified(link, response)).catch((error) => void errors.push(error));
-    const [status, engine] = await Promise.all([
+    const [status, engine, selfCheck] = await Promise.all([
       ask(client.maintenance.status(call)),
       ask(client.diagnostics.engine(call)),
+      ask(client.diagnostics.selfCheck({ endpoint, timeoutMs: this.#timeoutMs + SELF_CHECK_MS })),
       // A member serves a linearizable read only once it has applied all that a quorum has
       // committed. A learner refuses such reads.
       member.isLearner || ask(client.kv.get("health", { timeoutMs: this.#timeoutMs })),
     ]);
-    const found = { member, link, status, engine };
+    const found = { member, link, status, engine, selfCheck };
     const error = errors.find((one) => !hasCode(one, "UNIMPLEMENTED"));
     rethrowRefusedUser([error]);
     if (status?.leader === 0n) return { ...found, state: "behind", problem: "has no leader" };

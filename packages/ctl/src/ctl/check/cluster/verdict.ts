@@ -1,8 +1,16 @@
 // What `check cluster` concludes from a survey and a comparison, and how it prints that.
 import { hexId } from "@kvorum/base";
+import { nodeClock } from "@kvorum/base/node";
 import { type GoJson, goJson } from "../../../output/go-json.ts";
 import { escaped, type Report } from "../../diagnostics/report.ts";
 import type { Comparison } from "./compare-hashes.ts";
+import {
+  brokenLinksOf,
+  certificateWarningsOf,
+  isJoiner,
+  nameOf,
+  reportedProblemsOf,
+} from "./self-checks.ts";
 import type { Finding, Survey } from "./survey.ts";
 
 export interface Verdict {
@@ -24,7 +32,15 @@ export function problemsOf({ findings, problems }: Survey): string[] {
     const name = raiser === undefined ? `member ${hexId(BigInt(id))}` : nameOf(raiser);
     return type === undefined ? [] : [`the alarm ${type} is raised for ${name}`];
   });
-  return [...problems, ...ofVoters, ...new Set(alarms)];
+  return [...problems, ...ofVoters, ...reportedProblemsOf(findings), ...new Set(alarms)];
+}
+
+/** Adds the problem of too few voters, if there is that. */
+export function requireVoters(survey: Survey, votersMin: number): Survey {
+  const voters = votersOf(survey.findings).length;
+  if (voters >= votersMin) return survey;
+  const problem = `--voters asks for ${votersMin} voters, and the cluster has ${voters}`;
+  return { ...survey, problems: [...survey.problems, problem] };
 }
 
 export function judge(survey: Survey, comparison: Comparison): Verdict {
@@ -49,11 +65,13 @@ export function printVerdict(report: Report, { survey, comparison, problems }: V
   const voters = votersOf(findings).length;
   const caughtUp = votersOf(findings).filter(({ state }) => state === "ok").length;
   const quorum = Math.floor(voters / 2) + 1;
-  const mayFail = comparison.result === "differ" ? 0 : Math.max(0, caughtUp - quorum);
+  const isFragile = comparison.result === "differ" || brokenLinksOf(findings).length > 0;
+  const mayFail = isFragile ? 0 : Math.max(0, caughtUp - quorum);
   const members = findings.map((finding) => factsOf(finding, { survey, comparison }));
   const warnings = findings
-    .filter(({ member, problem }) => member.isLearner && problem !== undefined)
-    .map((one) => `${problemLine(one)}. ${BLOCKS_JOINERS}`);
+    .filter((one) => one.member.isLearner && one.problem !== undefined && !isJoiner(one, findings))
+    .map((one) => `${problemLine(one)}. ${BLOCKS_JOINERS}`)
+    .concat(certificateWarningsOf(findings, nodeClock.wallMs()));
   if (report.isJson) {
     const json: GoJson = {
       cluster_id: report.id(clusterId),
@@ -109,8 +127,4 @@ function factsOf(finding: Finding, { survey, comparison }: Omit<Verdict, "proble
 function problemLine(finding: Finding): string {
   const role = finding.member.isLearner ? "learner" : "voter";
   return `the ${role} ${nameOf(finding)} ${finding.problem}`;
-}
-
-function nameOf({ member }: Finding): string {
-  return member.name || hexId(member.ID);
 }
