@@ -8,13 +8,16 @@ import { beforeAll, describe, expect } from "vitest";
 import { KillLoad } from "../support/kill-load.ts";
 import { type FileSystemName, LoopDisk, usableFileSystems } from "../support/loop-disk.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
-import { kv, put, Rpc } from "../support/rpc.ts";
+import { auth, deleteRange, kv, put, Rpc } from "../support/rpc.ts";
 import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 import { checkStore } from "../support/store-check.ts";
 import { WriteLedger } from "../support/write-ledger.ts";
 
-/** A node whose disk is full ends, saying so, and goes on where it stopped once there is space. */
+/**
+ * A node whose disk another program fills ends, saying so, and goes on where it stopped once there
+ * is space. If it sees that coming, it refuses puts; tests/sim/space.guard.test.ts covers that.
+ */
 
 const isRootOnLinux = process.platform === "linux" && process.getuid?.() === 0;
 const needsRoot = testUnless(
@@ -26,6 +29,8 @@ const DISK_BYTES = 200 << 20;
 const FREE_BYTES = 40 << 20;
 const VALUE_BYTES = 50_000;
 const FULL_WITHIN_MS = 60_000;
+/** It takes space in the WAL, and the alarm NOSPACE does not refuse it. */
+const LONG_DELETION = deleteRange({ key: Buffer.alloc(1_000_000, 1) });
 
 /** A small file system for the tests of the calling `describe`. */
 function useDisk(fileSystem: FileSystemName | "tmpfs" = "tmpfs"): string {
@@ -69,6 +74,9 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
       prng: createPrng(1),
     });
     const timer = setTimeout(() => node.process.kill("SIGKILL"), FULL_WITHIN_MS);
+    for (let i = 0; i <= 50; i++) await load.acknowledged();
+    fillUp(ballast);
+    while (await rpc.call(kv.deleteRange, LONG_DELETION).catch(() => false));
     const code = await node.exited;
     clearTimeout(timer);
     rpc.close();
@@ -134,8 +142,7 @@ describe("a disk without a byte left", () => {
     try {
       fillUp(join(disk, "ballast"));
       // The log has its room already: it may be acknowledged before the engine writes it.
-      const request = put({ key: Buffer.from("key"), value: Buffer.alloc(VALUE_BYTES) });
-      await rpc.call(kv.put, request).catch(() => undefined);
+      await rpc.call(auth.roleAdd, { name: "r".repeat(30_000) }).catch(() => undefined);
       await node.exited;
     } finally {
       rpc.close();
@@ -217,7 +224,7 @@ describe("a disk that another program fills", () => {
       expect(() => appendFileSync(join(disk, "ballast"), Buffer.alloc(DISK_BYTES))).toThrow(
         "ENOSPC",
       );
-      await putMegabytes(30);
+      for (let i = 0; i < 30; i++) await rpc.call(kv.deleteRange, LONG_DELETION);
     } finally {
       rpc.close();
       node.process.kill("SIGKILL");

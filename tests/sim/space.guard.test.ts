@@ -6,10 +6,11 @@ import type { MemberOptions } from "../../packages/server/src/boot/member-option
 import { NO_METADATA } from "../../packages/server/src/operations/diagnostics/v2-calls.ts";
 import { createInnerPeer } from "../../packages/server/src/shared/http/inner-peer.ts";
 import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
-import { SimulatedMember } from "../support/simulated-member.ts";
+import { PATHS, SimulatedMember } from "../support/simulated-member.ts";
 
 const QUOTA_BYTES = 400_000;
 const VALUE = Buffer.alloc(4_000);
+const EMPTY = Buffer.alloc(0);
 const REFUSED = "database space exceeded";
 const CALLER = { metadata: NO_METADATA, peer: createInnerPeer("test") };
 const { ACTIVATE } = pb.AlarmRequest_AlarmAction;
@@ -20,6 +21,10 @@ class AppendingMember {
   readonly lines: string[] = [];
   defragmentations = 0;
   disk: "sound" | "full" | "hanging" = "sound";
+  /** The size of the volume that holds the engine's file and the WAL. */
+  volumeBytes = Infinity;
+  /** What a deletion adds to the engine's file, beside its key. */
+  deletionBytes = 0;
   #fileBytes = 0;
   readonly #options: Partial<MemberOptions>;
 
@@ -52,6 +57,7 @@ class AppendingMember {
   }
 
   async start(): Promise<this> {
+    this.#resize(0);
     await this.machine.start();
     return this;
   }
@@ -61,6 +67,14 @@ class AppendingMember {
     this.machine.crash("drop");
     Object.assign(this.#options, changed);
     await this.machine.start();
+  }
+
+  async walBytes(): Promise<number> {
+    const { fileSystem, clock } = this.machine;
+    const read = async (name: string) => fileSystem.stat(`${PATHS.walDirectory}/${name}`);
+    const stats = fileSystem.list(PATHS.walDirectory).then((names) => Promise.all(names.map(read)));
+    await clock.run(20);
+    return (await stats).reduce((sum, stat) => sum + (stat?.sizeBytes ?? 0), 0);
   }
 
   wait(seconds: number): Promise<void> {
@@ -82,8 +96,8 @@ class AppendingMember {
   }
 
   /** Deletes a fifth of the keys of `fill`. */
-  deleteSome(): Promise<void> {
-    const range = { key: Buffer.from("live/0"), rangeEnd: Buffer.from("live/2"), prevKv: false };
+  deleteSome(end = "live/2"): Promise<void> {
+    const range = { key: Buffer.from("live/0"), rangeEnd: Buffer.from(end), prevKv: false };
     return this.#ask("KV/DeleteRange", pb.DeleteRangeRequest.encode(range).finish());
   }
 
@@ -105,6 +119,14 @@ class AppendingMember {
     await asked;
   }
 
+  #resize(fileBytes: number): void {
+    const { fileSystem } = this.machine;
+    if (fileBytes + fileSystem.occupiedBytes > this.volumeBytes)
+      throw new BackendError("NO_SPACE", "the volume is full");
+    this.#fileBytes = fileBytes;
+    fileSystem.setCapacity(this.volumeBytes - fileBytes);
+  }
+
   #engine(factor: number): Engine {
     const { stores, fileSystem, clock } = this.machine;
     const engine = stores.engineOf(fileSystem, (apply) => void clock.after(3, apply));
@@ -115,7 +137,8 @@ class AppendingMember {
         commit: async (ops) => {
           await backend.commit(ops);
           for (const { bucket, key, value } of ops) {
-            if (bucket === "key") this.#fileBytes += factor * (key.length + (value?.length ?? 0));
+            const bytes = key.length + (value?.length ?? this.deletionBytes);
+            if (bucket === "key") this.#resize(this.#fileBytes + factor * bytes);
           }
         },
         stat: () => ({ sizeBytes: this.#fileBytes, sizeInUseBytes: this.#fileBytes }),
@@ -123,7 +146,7 @@ class AppendingMember {
           this.defragmentations++;
           if (this.disk === "full") throw new BackendError("NO_SPACE", "the disk is full");
           if (this.disk === "hanging") await new Promise(() => {});
-          this.#fileBytes = factor * backend.stat().sizeBytes;
+          this.#resize(factor * backend.stat().sizeBytes);
         },
       };
     };
@@ -219,7 +242,67 @@ describe("in another mode", () => {
   });
 });
 
+describe("on a small volume", () => {
+  const LARGE = Buffer.alloc(250_000, 1);
+  const start = (mode: "space" | "off") => {
+    const member = new AppendingMember(mode, { quotaBytes: 0 });
+    member.volumeBytes = 24_000_000;
+    return member.start();
+  };
+
+  test("overwrites of one key go on, and the member starts again", async () => {
+    const member = await start("space");
+    for (let i = 0; i < 150; i++) {
+      await member.put("k", LARGE);
+      expect(await member.walBytes()).toBeLessThan(member.volumeBytes / 3);
+    }
+    const { currentRevision } = member.store;
+    await member.restart();
+    expect([member.store.currentRevision, member.machine.faults]).toEqual([currentRevision, []]);
+  });
+
+  test("a sole member raises the alarm in time to delete and compact, which ends it", async () => {
+    const member = await start("off");
+    const fill = async () => {
+      for (let i = 0; i < 100; i++) await member.put(`live/${i % 10}/${i}`, LARGE);
+    };
+    await expect(fill()).rejects.toThrow(REFUSED);
+    await member.deleteSome("live/5");
+    await member.compact();
+    await member.wait(3);
+    await member.put("a", LARGE);
+    expect([member.alarms, member.machine.faults]).toEqual([0, []]);
+  });
+});
+
 describe("the alarm", () => {
+  test("is not raised by a compaction that makes the file grow", async () => {
+    const member = await new AppendingMember("off").start();
+    await member.putMany(90, () => "hot");
+    member.deletionBytes = 1_000;
+    member.disk = "hanging";
+    await member.compact();
+    await member.putMany(20, () => "hot");
+    expect(member.machine.member.status().dbSize).toBeGreaterThan(QUOTA_BYTES);
+    expect(member.alarms).toBe(0);
+  });
+
+  test.each(["space", "off"] as const)(
+    "ends in the mode %s if one request has deleted long keys without values",
+    async (mode) => {
+      const member = await new AppendingMember(mode).start();
+      const fill = async () => {
+        for (let i = 0; i < 200; i++) await member.put(`live/${i}${"k".repeat(4_000)}`, EMPTY);
+      };
+      await expect(fill()).rejects.toThrow(REFUSED);
+      await member.deleteSome("live0");
+      if (mode === "off") await member.compact();
+      await member.wait(10);
+      await member.putMany(10, () => "a");
+      expect(member.alarms).toBe(0);
+    },
+  );
+
   test.each([2 * QUOTA_BYTES, -1])("ends after a start with the quota %d", async (quotaBytes) => {
     const member = await new AppendingMember("off").start();
     await member.fill();

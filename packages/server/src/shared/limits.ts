@@ -176,6 +176,8 @@ export const serverLimits = {
   leaseCheckpointIntervalMs: 300_000,
   /** How often the storage version follows the cluster version. Source: etcd monitorVersionInterval. */
   versionMonitorMs: 4_000,
+  /** The default of --max-wals. Up to this many yield to the WAL's bound in bytes. */
+  walsDefault: 5,
   /** How often superseded WAL segments and snapshot files are removed. Source: etcd purgeFileInterval. */
   purgeMs: 30_000,
   /** The listen backlog: connections that the OS queues for a port until they are accepted. */

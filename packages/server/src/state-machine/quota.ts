@@ -1,6 +1,13 @@
 // Step 4 of the write path: refuse above quotaBytes.
 import { type etcdserverpb, limits } from "@kvorum/api";
 
+/** What a running member adds to the comparison of size and quota. */
+export interface QuotaRules {
+  /** The part of the store's size that does not count. Asked only at the quota. */
+  exemptBytes(): number;
+  hasDiskFor(costBytes: number): boolean;
+}
+
 /**
  * The space quota: a request is accepted while its cost keeps the store strictly below `quotaBytes`.
  * Checked at the API, and again when the entry is applied. Source: etcd server/storage/quota.go.
@@ -10,6 +17,7 @@ export class Quota {
   readonly quotaBytes: number;
   /** The cost of the last request that was not allowed. */
   refusedBytes = 0;
+  rules: QuotaRules = { exemptBytes: () => 0, hasDiskFor: () => true };
   readonly #sizeBytes: () => number;
 
   /** @param configuredBytes --quota-backend-bytes: 0 is the default of 2 GiB, below 0 is off */
@@ -20,8 +28,10 @@ export class Quota {
 
   /** Whether a request of this cost may be made; one without cost always may. */
   allows(costBytes: number): boolean {
-    if (costBytes === 0 || this.quotaBytes < 0) return true;
-    if (this.#sizeBytes() + costBytes < this.quotaBytes) return true;
+    if (costBytes === 0) return true;
+    const excessBytes = this.quotaBytes < 0 ? -1 : this.#sizeBytes() + costBytes - this.quotaBytes;
+    const fits = excessBytes < 0 || excessBytes < this.rules.exemptBytes();
+    if (fits && this.rules.hasDiskFor(costBytes)) return true;
     this.refusedBytes = costBytes;
     return false;
   }

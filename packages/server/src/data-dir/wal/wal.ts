@@ -63,6 +63,8 @@ interface Batch {
 export class Wal {
   /** `purge` keeps the segments from this sequence number on, even if they are released. */
   retainedSequence = Number.POSITIVE_INFINITY;
+  /** A segment is cut at this size if that is less than the usual one. */
+  segmentBytesMax = Number.POSITIVE_INFINITY;
   readonly #options: WalOptions;
   readonly #segmentBytes: number;
   readonly #metadataBytes: Uint8Array;
@@ -329,7 +331,7 @@ export class Wal {
   /** Ends an append: seals the batch when the segment is full, and starts writing when idle. */
   #close(batch: Batch): void {
     this.#position = batch.position + this.#encoder.length;
-    if (this.#position >= this.#segmentBytes) {
+    if (this.#position >= Math.min(this.#segmentBytes, this.segmentBytesMax)) {
       this.#seal(batch);
       this.#startSegment();
     }

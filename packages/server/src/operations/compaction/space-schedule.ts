@@ -8,8 +8,9 @@ import type { CompactionSchedule } from "./schedule.ts";
 export interface SpaceScheduleOptions {
   readonly opened: Pick<OpenedStore, "store" | "buffered">;
   readonly clock: Clock;
-  /** The bytes of records that the fullest member can hold; undefined if no member has a quota. */
-  readonly capacityBytes: () => number | undefined;
+  /** The bytes of records that the fullest member can hold; it may be infinity. */
+  readonly capacityBytes: () => number;
+  readonly hasQuota: boolean;
   /** True while NOSPACE is raised. */
   readonly isUrgent: () => boolean;
   readonly signal: AbortSignal;
@@ -82,9 +83,11 @@ export class SpaceSchedule implements CompactionSchedule {
     return isDue ? history.revisionThatFrees(history.pastBytes - keptBytes) : undefined;
   }
 
-  /** Without any quota, the past revisions must still not fill the disk. */
+  /** Without a quota, the past revisions must still not take all of a large disk. */
   #capacityBytes(): number {
-    return this.#options.capacityBytes() ?? limits.quotaBytesDefault + 2 * this.#liveBytes;
+    const { capacityBytes, hasQuota } = this.#options;
+    const bytesMax = hasQuota ? Infinity : limits.quotaBytesDefault + 2 * this.#liveBytes;
+    return Math.min(capacityBytes(), bytesMax);
   }
 }
 

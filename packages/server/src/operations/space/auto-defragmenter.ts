@@ -13,7 +13,7 @@ export interface AutoDefragmenterOptions {
 }
 
 /**
- * Defragments a store that nears its quota, once that would at least double its free space.
+ * Defragments a store that nears its capacity, once that would at least double its free space.
  *
  * Members don't take turns. The built-in engines go on committing meanwhile, and a member that
  * waited for the others could reach its quota, which stops the writes of all.
@@ -32,7 +32,7 @@ export class AutoDefragmenter {
   async look(space: SpaceReading): Promise<void> {
     if (this.#isRunning || !isDue(space) || this.#isPaused(space)) return;
     const { gauge, clock, logger, defragment, isStopped } = this.#options;
-    logger.info("the store nears its quota, so its unused space is reclaimed", {
+    logger.info("the store nears its capacity, so its unused space is reclaimed", {
       "size-bytes": Math.round(space.sizeBytes),
       "unused-bytes": Math.round(space.unusedBytes),
     });
@@ -59,6 +59,11 @@ export class AutoDefragmenter {
     const { retryMsMin, retryMsMax } = spaceLimits;
     const ms = this.#pause === undefined ? retryMsMin : Math.min(2 * this.#pause.ms, retryMsMax);
     this.#pause = { ms, endMs: clock.nowMs() + ms, atBytes: space.compactedBytes };
+  }
+
+  /** Whether the space that compactions have left unused is being reclaimed, or is about to be. */
+  helps(space: SpaceReading): boolean {
+    return !space.isClean && (this.#isRunning || (isDue(space) && !this.#isPaused(space)));
   }
 
   #isPaused({ compactedBytes, quotaBytes }: SpaceReading): boolean {

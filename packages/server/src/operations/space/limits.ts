@@ -21,9 +21,42 @@ export const spaceLimits = {
   /** The pause after a defragmentation that failed or did not help. It doubles each time. */
   retryMsMin: 5_000,
   retryMsMax: 600_000,
-  /** Pause between two requests for a peer's capacity, and for the quota of one that is etcd. */
+  /** Pause between two requests for a peer's capacity, and for that of an etcd far from it. */
   askPeersEveryMs: 1_000,
   askEtcdEveryMs: 60_000,
-  /** What etcd takes for each byte of the records. Source: bbolt's pages are 50 to 90 % full. */
-  etcdOverheadFactor: 1.5,
+  /** What etcd takes for each byte of the records. Source: a value of 2.1 kB takes a page. */
+  etcdOverheadFactor: 2,
+  /** The automatic NOSPACE of a member is ended by the others once it is away for this long. */
+  absentMs: 8_000,
+} as const;
+
+/** How a member divides its disk. */
+export const diskLimits = {
+  /** The longest pause between two measurements. Half a segment of writes ends it, too. */
+  measureEveryMs: 1_000,
+  /** The WAL takes at most this fraction of its own size plus the free space. */
+  walDiskShare: 1 / 4,
+  /** Otherwise it may be as large as the quota, or this large. */
+  walBytesMin: 256_000_000,
+  /** Segments are cut early, so that this many fit into the WAL's bound, but not below this size. */
+  walSegments: 8,
+  segmentBytesMin: 256 * 1024,
+  /** What stays free beside a large store and its copy. It exceeds the largest reserve. */
+  copyMarginBytes: 256_000_000,
+  /** The reserve for each byte that the store uses: a copy, and the tombstones of a deletion. */
+  reserveFactor: 1.25,
+  /** Source: a step of LevelDB's defragmentation needs 128 MiB. */
+  reserveBytesMax: 160 * 1024 * 1024,
+  /** Added to every reserve. Source: two of the largest requests, and LMDB's empty copy. */
+  reserveBytesMin: 4 * 1024 * 1024,
+  /** Disk space for each byte of a write, which goes into the WAL and into the store. */
+  writeFactor: 2,
+  /** With less spare space, each write is checked, and the member asks about the others' disks. */
+  lowBytes: 1024 ** 3,
+  /** A peer outlasts this member if it can take this many more bytes of writes. */
+  peerLeadBytes: 16 * 1024 * 1024,
+  /** A NOSPACE ends only when this many bytes fit beside the refused write. */
+  endMarginBytes: 512 * 1024,
+  /** Without an alarm, a store is defragmented for its disk only if this fraction is unused. */
+  unusedShareMin: 0.2,
 } as const;

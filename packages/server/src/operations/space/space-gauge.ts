@@ -2,12 +2,16 @@ import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 import { spaceLimits } from "./limits.ts";
 
 export interface SpaceReading {
-  /** Infinity without a quota. */
+  /** The quota, or what the disk can hold if that is less. It may be infinity. */
   readonly quotaBytes: number;
   /** What counts against the quota. */
   readonly sizeBytes: number;
   /** An estimate of what a defragmentation would free. */
   readonly unusedBytes: number;
+  /** What the tombstones take that the last compaction had to keep; see `measureTombstones`. */
+  readonly tombstoneBytes: number;
+  /** Whether the files hold no deleted records. */
+  readonly isClean: boolean;
   /** How many bytes of records fit into the quota; infinity while the store is far from it. */
   readonly capacityBytes: number;
   /** The bytes of records that compactions have deleted since the store was opened. */
@@ -31,6 +35,8 @@ export class SpaceGauge {
   #cleanAtBytes: number | undefined;
   /** What may have been unused when the factor was measured, so that the factor hides it. */
   #hiddenBytes = 0;
+  /** The records' bytes of the tombstones that the compaction at `revision` has kept. */
+  #tombstones = { revision: -1, bytes: 0 };
 
   constructor(opened: Pick<OpenedStore, "store" | "buffered">, quotaBytes: () => number) {
     this.#opened = opened;
@@ -44,7 +50,10 @@ export class SpaceGauge {
       this.#factor = spaceLimits.overheadFactorMax;
       this.#cleanAtBytes = store.compactRevision < 0 ? 0 : undefined;
       this.#hiddenBytes = 0;
+      this.#tombstones = { revision: -1, bytes: 0 };
     }
+    if (store.compactRevision !== this.#tombstones.revision && !store.isCompacting)
+      this.#tombstones.bytes = 0;
     const quotaBytes = this.#quotaBytes();
     const { sizeBytes, sizeInUseBytes } = buffered.stat();
     const compactedBytes = buffered.sizes.removed().bytes;
@@ -60,9 +69,37 @@ export class SpaceGauge {
       quotaBytes,
       sizeBytes,
       unusedBytes: Math.max(sizeBytes - usedBytes, assumedBytes),
+      tombstoneBytes: usedBytes * Math.min(1, this.#tombstones.bytes / Math.max(1, heldBytes)),
+      isClean,
       capacityBytes: isMeasurable ? quotaBytes / this.#factor : Infinity,
       compactedBytes,
     };
+  }
+
+  /**
+   * As in etcd, a compaction keeps the tombstones of its own revision. Only a later revision lets
+   * them go, so a store that they fill must accept a write. They are measured once after each
+   * compaction at the current revision.
+   */
+  async measureTombstones(signal: AbortSignal): Promise<void> {
+    const { store } = this.#opened;
+    const revision = store.currentRevision;
+    if (store.compactRevision !== revision || store.isCompacting) return;
+    if (this.#tombstones.revision === revision) return;
+    const tombstones = { revision, bytes: 0 };
+    this.#tombstones = tombstones;
+    const isOutdated = () => this.#opened.store !== store || store.compactRevision !== revision;
+    const reader = {
+      sharesTurns: true,
+      get cancelled() {
+        return signal.aborted || isOutdated();
+      },
+    };
+    await store.visitKeySizes(
+      [{ start: "", end: undefined }],
+      (_key, _sizes, retainedBytes) => (tombstones.bytes += retainedBytes),
+      reader,
+    );
   }
 
   /** Runs a defragmentation, and then measures the engine's overhead anew. */

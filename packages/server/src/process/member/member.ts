@@ -50,6 +50,7 @@ import { JoinAndLeave } from "./join-and-leave.ts";
 import { type LeaderDuties, wireLeaderDuties } from "./leader-duties.ts";
 import { Leadership } from "./leadership.ts";
 import { MemberLog } from "./member-log.ts";
+import { MemberSpace } from "./member-space.ts";
 import { statusFacts } from "./member-status.ts";
 import { PendingJump } from "./pending-jump.ts";
 import { StoreMaintenance } from "./store-maintenance.ts";
@@ -57,7 +58,6 @@ import { WatchTokens } from "./watch-tokens.ts";
 import { type HistoryParts, wireHistory } from "./wire-history.ts";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.ts";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.ts";
-import { type SpaceParts, wireSpace } from "./wire-space.ts";
 
 /**
  * A running member: the composition root. Both data paths are wired here and nowhere else.
@@ -101,7 +101,7 @@ export class Member {
   readonly #received: ReceivedStores;
   readonly #history: HistoryParts;
   readonly #peers: PeerLink;
-  readonly #space: SpaceParts;
+  readonly #space: MemberSpace;
   readonly #duties: LeaderDuties;
   readonly #snapshots: SnapshotParts;
   readonly #openStreams: OpenStreams;
@@ -172,8 +172,8 @@ export class Member {
     this.revisionTimes = RevisionTimes.of(parts, this.consensus);
     this.watchTokens = new WatchTokens(parts, this.consensus.reads);
     this.#leases = new LeaseAuthority(parts, this.consensus);
-    const { consensus, quota, maintenance } = this;
-    this.#space = wireSpace(parts, { consensus, quota, maintenance, peers: this.#peers });
+    const { consensus } = this;
+    this.#space = this.#wireSpace();
     this.#applyStats = new ApplyMetrics(options, this.#log);
     this.#oldEtcd = new OldEtcdGuard({ id: this.id, cluster, opened, peers: this.#peers });
     this.applyLoop = this.#wireApplyLoop();
@@ -385,7 +385,7 @@ export class Member {
         history: () => this.#parts.history.build(),
         corruption: () => this.corruption,
       }),
-      capacityBytes: () => this.#space.gauge.read().capacityBytes,
+      capacity: () => this.#space.capacity(),
       received: this.#received,
       guard: this.#history.guard,
       membership: () => this.#membership.membership,
@@ -415,6 +415,19 @@ export class Member {
       snapDirectory: disk.dataDir.snapDirectory,
       onScanError: (error) => this.noticeCorruption(error),
     });
+  }
+
+  #wireSpace(): MemberSpace {
+    const { consensus, quota, maintenance } = this;
+    const space = new MemberSpace(this.#parts, {
+      consensus,
+      quota,
+      maintenance,
+      peers: this.#peers,
+      boundWal: (bound) => this.#snapshots.compactor.bound(bound),
+    });
+    quota.rules = space;
+    return space;
   }
 
   #wireScrubber({ archive }: RepairHost): ScrubParts {
@@ -466,7 +479,7 @@ export class Member {
       quota: this.quota,
       log: this.#log,
       maintenance: this.maintenance,
-      onQuotaExceeded: () => this.#space.alarm.raise(),
+      onQuotaExceeded: () => this.#space.exceeded(),
     });
     return new ApplyLoop({
       clock: options.clock,
@@ -502,7 +515,7 @@ export class Member {
         position.current = entry;
         history.applying(entry, opened.store.currentRevision, opened.buffered);
       },
-      ...applyPauses(opened, this.quota.quotaBytes, () => this.consensus.node.isLeader),
+      ...applyPauses(opened, this.#space, () => this.consensus.node.isLeader),
       onApplied: (index) => {
         this.#jump.applied();
         this.#history.applied();

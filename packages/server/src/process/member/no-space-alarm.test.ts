@@ -1,4 +1,5 @@
 import { apiError, etcdserverpb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import type { ReadOwner } from "../../replication/consensus/read-index.ts";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
@@ -17,8 +18,12 @@ function open() {
   const readers: ReadOwner[] = [];
   const consensus = { proposer: { propose }, reads: { wait: readers.push.bind(readers) } };
   const alarms = new Alarms();
-  const options = { id: 1n, opened: { alarms }, logger: recordingLogger() };
-  return { alarm: new NoSpaceAlarm(consensus as never, options), alarms, proposed, readers };
+  const clock = new SimulatedClock();
+  const connected = new Set<bigint>();
+  const isConnected = (id: bigint) => connected.has(id);
+  const options = { id: 1n, opened: { alarms }, clock, logger: recordingLogger(), isConnected };
+  const alarm = new NoSpaceAlarm(consensus as never, options);
+  return { alarm, alarms, proposed, readers, clock, connected };
 }
 
 test("writes above the quota share one proposal, and are refused once the alarm is raised", () => {
@@ -35,10 +40,10 @@ test("writes above the quota share one proposal, and are refused once the alarm 
 test("a member catches up before it ends its alarm, which an operator may have raised too", async () => {
   const { alarm, alarms, proposed, readers } = open();
   alarms.activate(NOSPACE, { isAutomatic: true });
-  const failing = alarm.end();
+  const failing = alarm.look({ hasSpace: true });
   readers[0]!.failed(apiError("timeout"));
   await failing;
-  const ending = Promise.all([alarm.end(), alarm.end()]);
+  const ending = Promise.all([alarm.look({ hasSpace: true }), alarm.look({ hasSpace: true })]);
   expect(readers).toHaveLength(2);
   alarms.activate(NOSPACE);
   readers[1]!.ready();
@@ -49,7 +54,7 @@ test("a member catches up before it ends its alarm, which an operator may have r
 test("an operator's alarm that has overtaken the member's proposal is raised again", async () => {
   const { alarm, alarms, proposed, readers } = open();
   alarms.activate(NOSPACE, { isAutomatic: true });
-  const ending = alarm.end();
+  const ending = alarm.look({ hasSpace: true });
   readers[0]!.ready();
   await Promise.resolve();
   proposed[0]!.owner.applied({ kind: "alarm", alarms: [NOSPACE], wasAutomatic: false });
@@ -60,4 +65,37 @@ test("an operator's alarm that has overtaken the member's proposal is raised aga
   ]);
   proposed[1]!.owner.applied({ kind: "alarm", alarms: [NOSPACE] });
   await ending;
+});
+
+test("a member that applies entries above its quota decides once it has caught up", () => {
+  const { alarm, proposed, readers } = open();
+  alarm.raiseOnceCaughtUp(() => false);
+  alarm.raiseOnceCaughtUp(() => true);
+  readers.shift()!.ready();
+  expect([readers, proposed]).toEqual([[], []]);
+  alarm.raiseOnceCaughtUp(() => true);
+  readers.shift()!.ready();
+  expect(proposed).toMatchObject([{ action: Action.ACTIVATE }]);
+});
+
+test.each([
+  { isAutomatic: true, awayMs: 8_000, ends: true },
+  { isAutomatic: true, awayMs: 7_000, ends: false },
+  { isAutomatic: false, awayMs: 60_000, ends: false },
+])("the alarm of an absent member: %j", async ({ isAutomatic, awayMs, ends }) => {
+  const { alarm, alarms, proposed, readers, clock, connected } = open();
+  alarms.activate({ ...NOSPACE, memberID: 2n }, { isAutomatic });
+  const lookAfter = (ms: number) => {
+    clock.advance(ms);
+    void alarm.look({ hasSpace: false });
+  };
+  lookAfter(0);
+  connected.add(2n);
+  lookAfter(60_000);
+  connected.clear();
+  lookAfter(0);
+  lookAfter(awayMs);
+  for (const reader of readers) reader.ready();
+  await clock.run(0);
+  expect(proposed).toMatchObject(ends ? [{ action: Action.DEACTIVATE }] : []);
 });

@@ -15,7 +15,7 @@ import type { Peers } from "../consensus/peers.ts";
 import type { DonorResponse, RepairRequest } from "../peer/codec/repair-codec.ts";
 import { KeptConnections } from "../peer/http/dialer.ts";
 import type { Target } from "../peer/peer-client.ts";
-import type { PeerHost } from "../peer/peer-host.ts";
+import type { Capacity, PeerHost } from "../peer/peer-host.ts";
 import { PeerTransport } from "../peer/peer-transport.ts";
 import type { TakenForms } from "../peer/snapshot/snapshot-form.ts";
 import type { MemberTransport, ReplicationOptions } from "../replication-options.ts";
@@ -41,8 +41,7 @@ export interface PeerLinkOptions extends Omit<PeerResponderOptions, "consensus" 
   readonly received: ReceivedStores;
   readonly guard: HistoryGuard;
   readonly donor: Donor;
-  /** See `PeerHost.capacityBytes`. */
-  readonly capacityBytes: () => number;
+  readonly capacity: () => Capacity;
   /** Wired after this: it sends through here. */
   readonly consensus: () => Consensus;
   readonly backupStanding: PeerHost["backupStanding"];
@@ -104,7 +103,7 @@ export class PeerLink implements Peers {
         receiveStore: (message, store) => this.#snapshots.receiveStore(message, store),
         dropSnapshot: (message) => this.#snapshots.drop(message),
         donate: (request, coding) => this.#donor.respond(request, coding),
-        capacityBytes: options.capacityBytes,
+        capacity: options.capacity,
         backupStanding: options.backupStanding,
         sponsor: options.sponsor,
         onRemoved,
@@ -177,7 +176,7 @@ export class PeerLink implements Peers {
   }
 
   /** See `PeerClient.getCapacity`; undefined if the member does not respond. */
-  capacityOf(id: MemberId): Promise<number | "untold" | undefined> {
+  capacityOf(id: MemberId): Promise<Capacity | "untold" | undefined> {
     const { peerClient } = this.#options.member;
     return this.#ask(id, (at) => peerClient.getCapacity({ ...at, kept: this.#kept }));
   }

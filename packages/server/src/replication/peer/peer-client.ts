@@ -38,6 +38,7 @@ import {
 import { peerLimits } from "./limits.ts";
 import { PeerError } from "./peer-error.ts";
 import type {
+  Capacity,
   PeerHashResponse,
   PeerKeepAliveResponse,
   PeerTimeToLiveResponse,
@@ -150,14 +151,18 @@ export class PeerClient {
     return { server: String(etcdserver), cluster: String(etcdcluster), storage: String(storage) };
   }
 
-  /** As `PeerHost.capacityBytes`; "untold" if the member lacks this endpoint, as etcd does. */
-  async getCapacity(target: Target): Promise<number | "untold"> {
+  /** As `PeerHost.capacity`; "untold" if the member lacks this endpoint, as etcd does. */
+  async getCapacity(target: Target): Promise<Capacity | "untold"> {
     const request = { path: "/members/capacity", method: "GET", headers: {} } as const;
     const response = await this.#call(target, request);
     if (response.status === 404) return "untold";
     if (response.status !== 200) throw refused(response);
-    const { bytes } = parseObject(response.body);
-    return typeof bytes === "number" && bytes > 0 ? bytes : Infinity;
+    const { bytes, spareDiskBytes, compactsForSpace } = parseObject(response.body);
+    return {
+      bytes: typeof bytes === "number" && bytes > 0 ? bytes : Infinity,
+      spareDiskBytes: typeof spareDiskBytes === "number" ? spareDiskBytes : Infinity,
+      compactsForSpace: compactsForSpace === true,
+    };
   }
 
   /** As `PeerHost.backupStanding`; "none" if the member makes no backup, as etcd doesn't. */

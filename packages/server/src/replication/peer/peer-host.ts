@@ -36,8 +36,7 @@ export interface PeerHost extends PeerQueries {
   dropSnapshot(message: Message): void;
   /** Responds to a member that repairs its store, and begins to send this one if it is ordered. */
   donate(request: RepairRequest, coding: Coding): DonorResponse;
-  /** How many bytes of records fit into this member's quota; infinity while it is far from it. */
-  capacityBytes(): number;
+  capacity(): Capacity;
   /** Undefined if this member makes no backup. It is sent as JSON. */
   backupStanding(): object | undefined;
   /** Undefined if this member runs without --join. */
@@ -129,4 +128,14 @@ export type DowngradeEnabledResponse =
 export interface PeerVersions {
   readonly cluster: string | undefined;
   readonly storage: string | undefined;
+}
+
+/** What a member tells the others about its space. A figure that is not known is infinity. */
+export interface Capacity {
+  /** How many bytes of records fit into its quota and its disk; infinity while it is far from it. */
+  readonly bytes: number;
+  /** How many more bytes of writes its disk can take. */
+  readonly spareDiskBytes: number;
+  /** Whether it has the compaction mode `space`. Kvorum 0.6.0 does not say so. */
+  readonly compactsForSpace: boolean;
 }

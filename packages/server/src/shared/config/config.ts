@@ -175,7 +175,11 @@ export interface CompactionConfig {
 
 export type AutoCompaction =
   | { readonly mode: "off" }
-  | { readonly mode: "space" }
+  | {
+      readonly mode: "space";
+      /** Nobody asked for it, so it acts only if every other member has this mode too. */
+      readonly isDefault?: boolean;
+    }
   | { readonly mode: "periodic"; readonly retentionMs: number }
   | { readonly mode: "revision"; readonly retentionRevisions: number };
 

@@ -10,6 +10,8 @@ import type { OpenedStore } from "../store/open-store.ts";
 import { ApplyLoop } from "./apply-loop.ts";
 import { applyPauses, outrunsCompactions } from "./apply-pauses.ts";
 
+const UNLIMITED = { storeBytesMax: Infinity };
+
 test("a backlog of large entries reaches the engine in commits of the usual size", async () => {
   const backend = await (await loadEngine("memory")).open({ directory: "" });
   const commits: number[] = [];
@@ -30,7 +32,7 @@ test("a backlog of large entries reaches the engine in commits of the usual size
     onOutcome: vi.fn(),
     ...applyPauses(
       { buffered, watchHub: { isWatched: false } } as OpenedStore,
-      Number.POSITIVE_INFINITY,
+      UNLIMITED,
       () => true,
     ),
     apply(_proposal, index) {
@@ -55,7 +57,7 @@ test("entries pause briefly long before the write buffer is full", async () => {
   backend.commit = () => new Promise(() => {});
   const clock = new SimulatedClock();
   const buffered = new BufferedBackend({ backend, clock, onFault: vi.fn() });
-  const { underPressure } = applyPauses({ buffered } as OpenedStore, -1, () => true);
+  const { underPressure } = applyPauses({ buffered } as OpenedStore, UNLIMITED, () => true);
   const value = Buffer.alloc(2 ** 20);
   for (let main = 1; !underPressure(0); main++) buffered.putRecord(main, 0, value, false);
   expect(buffered.bufferedBytes).toBeLessThan(mvccLimits.bufferedBytesPressure / 2);
@@ -84,7 +86,7 @@ test.each([
       onEntry: vi.fn(),
       onApplied: vi.fn(),
       onOutcome: vi.fn(),
-      ...applyPauses(opened as OpenedStore, Number.POSITIVE_INFINITY, () => true),
+      ...applyPauses(opened as OpenedStore, UNLIMITED, () => true),
       takeOwner: () => (isOwn ? { applied: vi.fn(), failed: vi.fn() } : undefined),
     });
     const { PutRequest } = etcdserverpb;
@@ -109,8 +111,9 @@ test.each([
   ["a backlog that reaches the quota waits", { queued: 20 }, true],
   ["a follower that is up to date goes on", { queued: 1 }, false],
   ["nothing waits without a compaction", { queued: 20, isCompacting: false }, false],
-  ["nothing waits in a store that is full already", { queued: 20, quota: 70 }, false],
-  ["nothing waits without a quota", { queued: 20, quota: -1 }, false],
+  ["a backlog waits in a store that is full already", { queued: 20, quota: 70 }, true],
+  ["a few entries don't wait in such a store", { queued: 1, quota: 70 }, false],
+  ["nothing waits without a quota", { queued: 20, quota: Infinity }, false],
 ])("outrunsCompactions: %s", (_, given, waits) => {
   const { queued, isCompacting, quota } = { isCompacting: true, quota: 100, ...given };
   const lift: () => void = vi.fn();

@@ -8,13 +8,13 @@ const ENGINE_FACTOR = 3;
 /** The store's backpressure on the apply loop: when committed entries have to wait. */
 export function applyPauses(
   opened: OpenedStore,
-  quotaBytes: number,
+  space: { readonly storeBytesMax: number },
   isLeader: () => boolean,
 ): Pick<ApplyLoopOptions, "underPressure" | "isCommitFull" | "turnBytesMax"> {
   return {
     underPressure: (queuedBytes) =>
       opened.buffered.mustWritesWait() ||
-      (!isLeader() && outrunsCompactions(opened, quotaBytes, queuedBytes)),
+      (!isLeader() && outrunsCompactions(opened, space.storeBytesMax, queuedBytes)),
     isCommitFull: () => opened.buffered.isCommitFull,
     turnBytesMax: () =>
       opened.watchHub.isWatched ? serverLimits.watchedTurnBytesMax : Number.POSITIVE_INFINITY,
@@ -26,21 +26,22 @@ export function applyPauses(
  *
  * A follower that catches up applies writes faster than it compacts. It would then hold more
  * past revisions than the others ever did, and raise NOSPACE for the whole cluster. A pause also
- * delays its reads, so it pauses only if the queued entries would reach the quota. A hash that
- * blocks the compaction, possibly for minutes, is then aborted.
- * @param quotaBytes below 0 for none
+ * delays its reads, so it pauses only if the queued entries would reach the capacity, or add a tenth
+ * to a store that is beyond it. A hash that blocks the compaction, possibly for minutes, is then
+ * aborted.
+ * @param capacityBytes infinity for none
  * @param queuedBytes total size of the queued entries
  */
 export function outrunsCompactions(
   { store, buffered }: Pick<OpenedStore, "store" | "buffered">,
-  quotaBytes: number,
+  capacityBytes: number,
   queuedBytes: number,
 ): boolean {
   if (!store.isCompacting) return false;
-  const freeBytes = quotaBytes - buffered.stat().sizeInUseBytes;
-  const waits =
-    freeBytes > 0 && ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes) >= freeBytes;
-  if (!waits) return false;
+  const { sizeInUseBytes } = buffered.stat();
+  const freeBytes = capacityBytes - sizeInUseBytes;
+  const growthBytes = ENGINE_FACTOR * (buffered.bufferedBytes + queuedBytes);
+  if (growthBytes < (freeBytes > 0 ? freeBytes : capacityBytes / 10)) return false;
   store.expediteCompaction();
   buffered.scaler.lift();
   return true;

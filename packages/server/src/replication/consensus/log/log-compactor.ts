@@ -33,6 +33,14 @@ export interface LogCompactorOptions {
   readonly membership: () => SnapMembership;
 }
 
+/** What the disk and the quota leave to the WAL. */
+export interface WalBound {
+  /** The size at which a segment is cut. */
+  readonly segmentBytes: number;
+  /** Set while the WAL is too large: how many of its newest segments may stay. */
+  readonly keptSegments: number | undefined;
+}
+
 /**
  * Compacts the Raft log and the WAL. Every `snapshotCountEntries` applied entries, the engine's
  * content becomes the snapshot (a WAL record and a small .snap file), and older entries and
@@ -47,6 +55,8 @@ export interface LogCompactorOptions {
  * durably committed.
  *
  * Between snapshots, entries are dropped from memory early; their segments are kept for followers.
+ *
+ * All of this yields to the WAL's bound in bytes. A follower that needed more gets a snapshot.
  */
 export class LogCompactor {
   readonly #options: LogCompactorOptions;
@@ -61,12 +71,17 @@ export class LogCompactor {
   /** Segments that snapshots have made obsolete since the last purge. */
   #unpurgedSegments = 0;
   #running: Promise<void> | undefined;
+  /** The index of the last snapshot from which a start is sure to read. */
+  #startIndex: LogIndex;
+  /** What `applied` was last told. It is behind the store's position while a snapshot is installed. */
+  #appliedIndex: LogIndex | undefined;
 
   constructor(options: LogCompactorOptions, snapshotIndex: LogIndex) {
     this.#options = options;
     this.#snapshotIndex = snapshotIndex;
     this.#countedIndex = snapshotIndex;
     this.#trimmedTo = snapshotIndex;
+    this.#startIndex = snapshotIndex;
     this.#purgeTimer = options.member.clock.every(serverLimits.purgeMs, () => this.#purge());
     this.#dropForced(options.node.appliedIndex);
   }
@@ -74,6 +89,7 @@ export class LogCompactor {
   /** Called after each batch of applied entries. */
   applied(index: LogIndex): void {
     const { member, node, wal, isPersistent } = this.#options;
+    this.#appliedIndex = index;
     const unneeded = node.isLeader ? Math.min(index, node.matchedByAll) : index;
     node.unload(serverLimits.logTailBytesMax, unneeded);
     // A leader's entries share memory with its proposals. Reading them back would double it.
@@ -91,11 +107,16 @@ export class LogCompactor {
       wal.segmentsBetween(this.#snapshotIndex, index) >= segmentsMax ||
       index - this.#snapshotIndex > serverLimits.snapshotEntriesMax;
     if (!isCountReached && !isLong) return;
-    this.#running = this.#snapshot(isCountReached)
-      .catch((error: unknown) => member.onFault(error))
-      .finally(() => {
-        this.#running = undefined;
-      });
+    this.#run(this.#snapshot(isCountReached));
+  }
+
+  /** Called after each measurement of the disk. */
+  bound({ segmentBytes, keptSegments }: WalBound): void {
+    const { member, wal, isPersistent, applied } = this.#options;
+    if (member.isEphemeral) return;
+    wal.segmentBytesMax = segmentBytes;
+    if (keptSegments === undefined || !isPersistent || this.#running !== undefined) return;
+    if (applied().index === this.#appliedIndex) this.#run(this.#shrink(keptSegments));
   }
 
   /** Resolves when nothing is being written any more. */
@@ -111,7 +132,7 @@ export class LogCompactor {
   async saveReceived({ metadata, data }: Snapshot): Promise<void> {
     const { wal, snaps } = this.#options;
     const { index, term, confState } = metadata;
-    await this.#running;
+    while (this.#running !== undefined) await this.#running;
     this.#snapshotIndex = index;
     this.#countedIndex = index;
     this.#dueTo = 0;
@@ -121,7 +142,31 @@ export class LogCompactor {
 
   /** Releases the WAL up to `index`, which the engine must already hold. */
   release(index: LogIndex): void {
+    this.#startIndex = Math.max(this.#startIndex, index);
     this.#options.wal.releaseTo(index);
+  }
+
+  #run(work: Promise<void>): void {
+    this.#running = work
+      .catch((error: unknown) => this.#options.member.onFault(error))
+      .finally(() => {
+        this.#running = undefined;
+      });
+  }
+
+  /** Drops the applied entries before the newest segments, whichever follower needs them. */
+  async #shrink(keptSegments: number): Promise<void> {
+    const { node, wal, applied } = this.#options;
+    const { index } = applied();
+    const before = wal.indexBeforeSegments(keptSegments, index - 1);
+    if (before > 0) {
+      // `releaseTo` frees a segment only for an index that is beyond the first entry of the next.
+      const isSnapshotOld = this.#startIndex <= before + 1 && this.#snapshotIndex < index;
+      if (isSnapshotOld) await this.#snapshot(false);
+      node.compact(Math.min(before + 1, node.appliedIndex));
+      wal.releaseTo(Math.min(this.#startIndex, node.unloaded?.first ?? index));
+    }
+    this.#purge(keptSegments);
   }
 
   /** No peer may get a forced start's revision jump as an entry, since etcd can't apply it. */
@@ -167,7 +212,10 @@ export class LogCompactor {
       node.compact(node.isLeader ? Math.min(index, node.matchedByAll) : index);
     else if (byBytes > 0) this.#compactTo(Math.max(byBytes, this.#dueTo));
     // A start needs no entries before `index`, but followers may, and some are only on disk.
-    if (!isAhead) wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
+    if (!isAhead) {
+      this.#startIndex = index;
+      wal.releaseTo(Math.min(index, node.unloaded?.first ?? index));
+    }
     // A heavy load would add gigabytes before the timer's next purge.
     const isPiledUp = this.#unpurgedSegments >= serverLimits.snapshotSegments;
     if (member.isEphemeral || !isCountReached || isPiledUp) this.#purge();
@@ -194,10 +242,13 @@ export class LogCompactor {
     this.#dueTo = 0;
   }
 
-  #purge(): void {
+  #purge(keptSegments = Number.POSITIVE_INFINITY): void {
     const { wal, snaps, member } = this.#options;
     this.#unpurgedSegments = 0;
-    const walsMax = member.isEphemeral ? 1 : member.walsMax;
+    // An operator who keeps more files than the default has planned the disk for them.
+    const isRaised = member.walsMax > serverLimits.walsDefault;
+    const keptMax = isRaised ? member.walsMax : Math.min(member.walsMax, keptSegments);
+    const walsMax = member.isEphemeral ? 1 : keptMax;
     const purged = [wal.purge(walsMax), snaps.purge(member.snapshotsMax)];
     Promise.all(purged).catch((error: unknown) =>
       member.logger.warn("failed to purge old files of the log", { error: String(error) }),

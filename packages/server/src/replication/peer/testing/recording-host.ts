@@ -40,7 +40,11 @@ export class RecordingHost implements PeerHost {
   sponsor: PeerHost["sponsor"] = () => undefined;
   version: PeerHost["version"] = () => ({ cluster: "3.7.0", storage: "3.7.0" });
   backupStanding: PeerHost["backupStanding"] = () => undefined;
-  capacityBytes: PeerHost["capacityBytes"] = () => Infinity;
+  capacity: PeerHost["capacity"] = () => ({
+    bytes: Infinity,
+    spareDiskBytes: Infinity,
+    compactsForSpace: false,
+  });
 
   step(message: Message): void {
     this.stepped.push(message);

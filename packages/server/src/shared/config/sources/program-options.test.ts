@@ -84,11 +84,11 @@ test("a key in the place of its path is not shown", () => {
 });
 
 test.each([
-  [{}, "space"],
-  [{ "auto-compaction-retention": 0 }, "off"],
-  [{ "auto-compaction-retention": "1h" }, "periodic"],
-  [{ "auto-compaction-mode": "revision" }, "off"],
-  [{ "auto-compaction-mode": "space" }, "space"],
-])("with the flags %j, the mode of compaction is %s", (flags, mode) => {
-  expect(readProgramOptions({ flags }).config.compaction.autoCompaction.mode).toBe(mode);
+  [{}, { mode: "space", isDefault: true }],
+  [{ "auto-compaction-retention": 0 }, { mode: "off" }],
+  [{ "auto-compaction-retention": "1h" }, { mode: "periodic", retentionMs: 3_600_000 }],
+  [{ "auto-compaction-mode": "revision" }, { mode: "off" }],
+  [{ "auto-compaction-mode": "space" }, { mode: "space" }],
+])("with the flags %j, the compaction is %j", (flags, auto) => {
+  expect(readProgramOptions({ flags }).config.compaction.autoCompaction).toEqual(auto);
 });

@@ -99,7 +99,15 @@ export function readProgramOptions(options: ProgramOptions): ProgramConfig {
   );
   const isListening = options.listenClientUrl !== false;
   const config = isListening ? settled.config : withoutListeners(settled.config, settings);
-  return { config, hasDataDir, commandLine };
+  return { config: withDefaultMode(config, settings), hasDataDir, commandLine };
+}
+
+/** Marks the compaction mode that `withDefaults` has given. */
+function withDefaultMode(config: Config, settings: ReadonlyMap<FlagName, FlagSetting>): Config {
+  const { compaction } = config;
+  const { mode } = compaction.autoCompaction;
+  if (mode !== "space" || settings.has("auto-compaction-mode")) return config;
+  return { ...config, compaction: { ...compaction, autoCompaction: { mode, isDefault: true } } };
 }
 
 const CLIENT_URL_FLAGS = [

@@ -254,7 +254,7 @@ function serveBackup({ host }: HandlerParts, exchange: Exchange): void {
 /** JSON writes infinity as null. */
 function serveCapacity({ host }: HandlerParts, exchange: Exchange): void {
   if (refuseMethod(exchange, "GET")) return;
-  respond(exchange.response, "application/json", JSON.stringify({ bytes: host.capacityBytes() }));
+  respond(exchange.response, "application/json", JSON.stringify(host.capacity()));
 }
 
 function serveVersion({ host }: HandlerParts, exchange: Exchange): void {
