@@ -4,6 +4,7 @@ import { lockDirectory, nativeError, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { loadNativeLibrary, nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { LimitsFile } from "../../api/rpc/limits/limits-file.ts";
+import { DirectoryChanged } from "../../boot/join/empty-directory.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.ts";
 import type { RequestOutputs } from "../../operations/diagnostics/request-observer.ts";
@@ -78,7 +79,19 @@ const HTTP_DRAIN_MAX_MS = 1_000;
  * Binds the listeners, starts the member, and serves.
  * @throws StartError saying what failed, with which address or file, and what to do
  */
-export async function startNode(given: NodeOptions): Promise<StartedNode> {
+export async function startNode(options: NodeOptions): Promise<StartedNode> {
+  for (;;) {
+    try {
+      return await startOnce(options);
+    } catch (error) {
+      const cause = error instanceof StartError ? error.cause : undefined;
+      if (!(cause instanceof DirectoryChanged) || options.signal?.aborted) throw error;
+      options.logger.warn("beginning the start again", { reason: cause.message });
+    }
+  }
+}
+
+async function startOnce(given: NodeOptions): Promise<StartedNode> {
   const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
   requireKoffi();
   const limitsFile = openLimitsFile(given);
@@ -135,7 +148,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors, clientMemory });
     await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
     const onEmpty = (empty: EmptyMember | undefined) => ports.serveWhileEmpty(empty, metrics);
-    const hosted = { ...memberOptions, limitsFile, certificates, onEmpty };
+    const hosted = { ...memberOptions, ...backup?.founding, limitsFile, certificates, onEmpty };
     member = await startMember(hosted, onOpened, repair);
   } catch (error) {
     ports.close();

@@ -1,0 +1,121 @@
+import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
+import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
+import { expect, onTestFinished, test } from "vitest";
+import { archiveWatchLimits } from "../../packages/server/src/operations/backup/limits.ts";
+import { EmbeddedCluster } from "../support/embedded-cluster.ts";
+
+/**
+ * Empty members beside a real backup and real directories. tests/sim/cluster-founding.guard.test.ts
+ * has the power losses and the partitions.
+ */
+
+const QUICK = { "strict-reconfig-check": false, "election-timeout": 500, "bcrypt-cost": 4 };
+const RESTORING = { "restore-from-backup": true, "initial-cluster-state": "existing" };
+const ROOT = { username: "root", password: "secret" };
+
+function newBackup() {
+  const { stillMs } = archiveWatchLimits;
+  Object.assign(archiveWatchLimits, { stillMs: 500 });
+  onTestFinished(() => void Object.assign(archiveWatchLimits, { stillMs }));
+  const directory = scratchDirectory("archive");
+  return { directory, flags: { ...QUICK, "backup-url": `file://${directory}` } };
+}
+
+/** Starts a member until it gives this reason for its wait. */
+async function expectWait(cluster: EmbeddedCluster, options: EmbedOptions, reason: RegExp) {
+  const givingUp = new AbortController();
+  cluster.logs[0] = "";
+  const start = cluster.start(0, { ...options, signal: givingUp.signal });
+  await expect.poll(() => cluster.logs[0]).toMatch(reason);
+  givingUp.abort();
+  await expect(start).rejects.toThrow("given up while it waited");
+}
+
+test("a cluster that loses all its disks comes back with its users, again and again", async () => {
+  const cluster = await EmbeddedCluster.reserve(3);
+  const { flags } = newBackup();
+  const startAll = (more: object) =>
+    Promise.all(
+      ["lmdb", "sqlite", "leveldb"].map((backend, i) =>
+        cluster.start(i, { backend, join: cluster.urls, flags: { ...flags, ...more } }),
+      ),
+    );
+  const loseAll = async (members: EmbeddedServer[]) => {
+    // The leader uploads its last entries when it stops.
+    for (const member of members.toSorted((a, b) => +a.isLeader - +b.isLeader)) await member.stop();
+    for (const i of members.keys()) cluster.wipe(i);
+  };
+  let members = await startAll({});
+  const { auth } = members[0]!.client;
+  await auth.userAdd(ROOT.username, ROOT.password);
+  await auth.userGrantRole("root", "root");
+  await auth.enable();
+  for (const round of [1, 2]) {
+    const { header } = await members[1]!.createClient({ auth: ROOT }).kv.put(`key${round}`, "v");
+    await loseAll(members);
+    members = await startAll(RESTORING);
+    await expect(members[2]!.client.kv.get("key1")).rejects.toThrow("user name is empty");
+    const found = await members[2]!.createClient({ auth: ROOT }).kv.get("key", { prefix: true });
+    expect([found.count, found.header!.revision > header!.revision]).toEqual([round, true]);
+  }
+  expect(cluster.faults).toEqual([]);
+}, 180_000);
+
+test("a sole member waits beside a backup that it may not or can't restore", async () => {
+  const cluster = await EmbeddedCluster.reserve(1);
+  const { directory, flags } = newBackup();
+  const restoring = { flags: { ...flags, ...RESTORING } };
+  await expectWait(cluster, restoring, /initial-cluster-state is .+existing/);
+  for (const value of ["old", "new"]) {
+    const member = await cluster.start(0, { flags });
+    await member.client.kv.put("key", value);
+    await member.stop();
+  }
+  cluster.wipe(0);
+  await expectWait(cluster, { flags }, /holds the backup of a cluster.*--restore-from-backup/);
+  const files = readdirSync(directory, { recursive: true, encoding: "utf8" });
+  const part = join(directory, files.find((name) => /parts\/.*\/\d{16}$/.test(name))!);
+  renameSync(part, `${directory}.part`);
+  await expectWait(cluster, restoring, /is missing.*kvorumutl backup restore .* --timeline/);
+  renameSync(`${directory}.part`, part);
+  writeFileSync(`${directory}.file`, "");
+  const broken = { flags: { "backup-url": `file://${directory}.file` } };
+  await expectWait(cluster, broken, /may hold a cluster, but can't be used/);
+  const { kvs } = await (await cluster.start(0, restoring)).client.kv.get("key");
+  expect(String(kvs[0]!.value)).toBe("new");
+});
+
+test("a member that has no disk at all keeps its keys in its backup", async () => {
+  const flags = { ...newBackup().flags, "restore-from-backup": true };
+  for (const count of [0, 1, 2]) {
+    await using member = await startEmbedded({ backend: "memory", flags });
+    expect((await member.client.kv.get("key", { prefix: true })).count).toBe(count);
+    await member.client.kv.put(`key${count}`, "value");
+  }
+});
+
+test("a static cluster of several members refuses the flag", async () => {
+  const cluster = await EmbeddedCluster.reserve(2);
+  const restoring = { "restore-from-backup": true, "initial-cluster": cluster.initialCluster() };
+  const start = cluster.start(0, { flags: { ...newBackup().flags, ...restoring } });
+  await expect(start).rejects.toThrow("Give all members --join");
+});
+
+test.for(["moved", "copied"])("a waiting member starts on data that are %s in", async (how) => {
+  const cluster = await EmbeddedCluster.reserve(2);
+  const [dataDir, away] = [cluster.dataDir(0), cluster.dataDir(9)];
+  const before = await cluster.start(0, { backend: "sqlite", dataDir: away });
+  await before.client.kv.put("key", "value");
+  await before.stop();
+  const waiting = cluster.start(0, { join: cluster.urls });
+  await expect.poll(() => cluster.logs[0]).toContain("waiting to join or found a cluster");
+  if (how === "moved") {
+    rmSync(dataDir, { recursive: true });
+    renameSync(away, dataDir);
+  } else cpSync(away, dataDir, { recursive: true, filter: (path) => !path.endsWith("snap/db") });
+  const status = await fetch(`${cluster.urls[0]}/members/join`).then((it) => it.status);
+  expect(status).toBe(503);
+  expect((await (await waiting).client.kv.get("key")).count).toBe(1);
+});
