@@ -112,7 +112,7 @@ export function wireServices(options: ServicesOptions): WiredServices {
   const { listItemsMax, authBytesMax } = member.memoryLimits ?? NO_LIMITS;
   const memory = member.clientMemory ?? new ClientMemory(Number.POSITIVE_INFINITY, member);
   const callLimits = new CallLimits(listItemsMax, memory, hook);
-  const admission = wireAdmission(options, memory);
+  const admission = wireAdmission(options, { memory, identities });
   const { shares } = admission;
   const services = [
     ...keyServices(options, { identities, responder, readQueue, callLimits }, admission),
@@ -157,11 +157,21 @@ export function wireServices(options: ServicesOptions): WiredServices {
 type Admission = Pick<WiredServices, "shares" | "limits">;
 
 /** The counts of what each client holds, and the limits of --limits-file. */
-function wireAdmission({ member, opened, hook }: ServicesOptions, memory: ClientMemory): Admission {
+function wireAdmission(
+  { member, opened, hook }: ServicesOptions,
+  { memory, identities }: { readonly memory: ClientMemory; readonly identities: Identities },
+): Admission {
   const file = member.limitsFile;
   const limits =
     file &&
-    new UsageLimits({ ...member, file, opened, hook, holdersOf: (kind) => shares.holdersOf(kind) });
+    new UsageLimits({
+      ...member,
+      file,
+      opened,
+      hook,
+      identities,
+      holdersOf: (kind) => shares.holdersOf(kind),
+    });
   const shares: ClientShares = new ClientShares({ memory, opened, hook, limits: limits?.clients });
   return { shares, limits };
 }

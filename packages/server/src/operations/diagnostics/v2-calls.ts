@@ -47,7 +47,7 @@ export function v2Observer(
     let isWatch = false;
     return {
       access: accessAs(caller),
-      admit: (requestBytes) => limits?.rates.admit(call, { path: via, requestBytes }),
+      admit: (requestBytes) => limits?.rates.admit(call, via, requestBytes),
       admitWatch() {
         const refusal = account.refusalOf(0);
         if (refusal !== undefined) throw new ApiError(Status.RESOURCE_EXHAUSTED, refusal);

@@ -3,16 +3,25 @@ import { decodeTxnRequest, type etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import type { CallHook } from "../call/call-hook.ts";
+import type { Identities } from "../call/identities.ts";
 import { isReadOnlyTxn } from "../kv/txn-validation.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Throttle, Ticket } from "./throttle.ts";
 
 /** Which of a client's rates a call counts against. */
-export type Use = Pick<Ticket, "reads" | "writes">;
+type Use = Pick<Ticket, "reads" | "writes">;
 
 /** What the rates need of a call. */
-export type RatedCall = Ticket["call"] & Pick<UnaryCall, "peer" | "metadata">;
+type RatedCall = Ticket["call"] & Pick<UnaryCall, "peer" | "metadata">;
 
+interface Request {
+  readonly use: Use;
+  readonly bytes: number;
+  /** A transaction's message, which decides its use. */
+  readonly txn: Buffer | undefined;
+}
+
+const NO_MESSAGE = Buffer.alloc(0);
 const READ: Use = { reads: true, writes: false };
 const WRITE: Use = { reads: false, writes: true };
 const TXN = "/etcdserverpb.KV/Txn";
@@ -45,6 +54,7 @@ const USES: Readonly<Record<string, Use>> = {
 export interface CallRatesOptions {
   readonly clients: ClientLimits;
   readonly hook: Pick<CallHook, "clientOf">;
+  readonly identities: Pick<Identities, "verifyNewToken">;
   readonly clock: Clock;
 }
 
@@ -53,6 +63,8 @@ export class CallRates {
   readonly #options: CallRatesOptions;
   /** The open calls whose responses are charged. */
   readonly #reading = new Map<object, Ticket & { readonly throttle: Throttle }>();
+  /** The open calls whose clients are not known yet. */
+  readonly #verifying = new Set<object>();
 
   constructor(options: CallRatesOptions) {
     this.#options = options;
@@ -69,32 +81,34 @@ export class CallRates {
   ): Method {
     const use = USES[path];
     if (use === undefined) return method;
+    const { clients, identities, clock } = this.#options;
+    const wait = (call: UnaryCall | StreamCall, message: Buffer): Promise<void> | undefined => {
+      if (clients.isEmpty) return undefined;
+      // Otherwise the first call after each login would count for the client's address.
+      const verified = identities.verifyNewToken(call);
+      const request = { use, bytes: message.length, txn: path === TXN ? message : undefined };
+      return verified
+        ? this.#admitAfter(verified, call, request)
+        : this.#admit(call, request, call.startMs);
+    };
     const after = (waited: Promise<void>, call: UnaryCall | StreamCall, serve: () => void) =>
       waited
         .then(() => {
           // The wait is no part of the member's latency, nor of the request's time-out.
-          call.startMs = this.#options.clock.nowMs();
+          call.startMs = clock.nowMs();
           if (!call.cancelled) serve();
         })
         .catch((error: unknown) => fail(call, error));
     if (method.kind === "unary") {
       const handle = (call: UnaryCall, message: Buffer): void => {
-        const throttle = this.#throttleOf(call);
-        const own = throttle && path === TXN ? useOfTxn(decodeTxnRequest(message)) : use;
-        const waited =
-          throttle &&
-          this.#admit(throttle, call, {
-            use: own,
-            requestBytes: message.length,
-            nowMs: call.startMs,
-          });
+        const waited = wait(call, message);
         if (waited === undefined) method.handle(call, message);
         else after(waited, call, method.handle.bind(method, call, message));
       };
       return { ...method, handle };
     }
     const open = (call: StreamCall): void => {
-      const waited = this.admit(call, { path, requestBytes: 0 });
+      const waited = wait(call, NO_MESSAGE);
       method.open(call);
       if (waited === undefined) return;
       // The handler begins with the request, which is held back so long.
@@ -105,20 +119,13 @@ export class CallRates {
   }
 
   /**
-   * For a call that is not a transaction. Tell `sent` and `ended` of it.
+   * For a request of the v2 API, which has no methods. Tell `sent` and `ended` of it.
    * @returns undefined if it may go on at once
    * @throws ApiError tooManyRequests, or rejects with it
    */
-  admit(
-    call: RatedCall,
-    { path, requestBytes }: { readonly path: string; readonly requestBytes: number },
-  ): Promise<void> | undefined {
+  admit(call: RatedCall, path: string, bytes: number): Promise<void> | undefined {
     const use = USES[path];
-    const throttle = use && this.#throttleOf(call);
-    return (
-      throttle &&
-      this.#admit(throttle, call, { use, requestBytes, nowMs: this.#options.clock.nowMs() })
-    );
+    return use && this.#admit(call, { use, bytes, txn: undefined }, this.#options.clock.nowMs());
   }
 
   sent(call: object, bytes: number): void {
@@ -127,37 +134,35 @@ export class CallRates {
   }
 
   ended(call: object): void {
+    if (this.#verifying.size > 0) this.#verifying.delete(call);
     const ticket = this.#reading.size === 0 ? undefined : this.#reading.get(call);
     if (ticket === undefined) return;
     this.#reading.delete(call);
     ticket.throttle.ended(ticket);
   }
 
-  #throttleOf(call: RatedCall): Throttle | undefined {
-    const { clients, hook } = this.#options;
-    return clients.isEmpty ? undefined : clients.throttleOf(hook.clientOf(call));
+  async #admitAfter(verified: Promise<unknown>, call: RatedCall, request: Request): Promise<void> {
+    this.#verifying.add(call);
+    await verified;
+    if (this.#verifying.delete(call)) await this.#admit(call, request, this.#options.clock.nowMs());
   }
 
-  #admit(
-    throttle: Throttle,
-    call: RatedCall,
-    {
-      use,
-      requestBytes,
-      nowMs,
-    }: { readonly use: Use; readonly requestBytes: number; readonly nowMs: number },
-  ): Promise<void> | undefined {
-    const reads = use.reads && throttle.limitsReads;
+  #admit(call: RatedCall, request: Request, nowMs: number): Promise<void> | undefined {
+    const { clients, hook } = this.#options;
+    const throttle = clients.throttleOf(hook.clientOf(call));
+    if (throttle === undefined) return undefined;
+    const use = request.txn === undefined ? request.use : useOfTxn(decodeTxnRequest(request.txn));
     const ticket = {
       throttle,
       call,
-      reads,
+      reads: use.reads && throttle.limitsReads,
       writes: use.writes,
-      requestBytes,
+      requestBytes: request.bytes,
       prepaidBytes: 0,
       sentBytes: 0,
+      isEnded: false,
     };
-    if (reads) this.#reading.set(call, ticket);
+    if (ticket.reads) this.#reading.set(call, ticket);
     return throttle.admit(ticket, nowMs);
   }
 }

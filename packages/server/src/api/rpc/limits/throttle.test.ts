@@ -26,6 +26,7 @@ function setUp(maximums: Maximums, waitingBytesMax = 1e9) {
       requestBytes: 0,
       prepaidBytes: 0,
       sentBytes: 0,
+      isEnded: false,
       ...fields,
     };
     try {

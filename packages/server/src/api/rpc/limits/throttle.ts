@@ -13,6 +13,7 @@ export interface Ticket {
   /** The estimate of the response that has been charged in advance. */
   prepaidBytes: number;
   sentBytes: number;
+  isEnded: boolean;
 }
 
 /** The calls that wait for the same rates. Its semaphore gets a permit for each that may pass. */
@@ -99,7 +100,9 @@ export class Throttle {
     rate.charge(unpaidBytes);
   }
 
-  ended({ prepaidBytes, sentBytes }: Ticket): void {
+  ended(ticket: Ticket): void {
+    const { prepaidBytes, sentBytes } = ticket;
+    ticket.isEnded = true;
     const rate = this.rates[2];
     rate.charge(-prepaidBytes);
     rate.expected += prepaidBytes;
@@ -170,7 +173,7 @@ export class Throttle {
       const leave = lane.queue.enqueue(() => {
         timer.clear();
         count(-1);
-        if (!ticket.call.cancelled) this.#charge(lane, ticket);
+        if (!ticket.call.cancelled && !ticket.isEnded) this.#charge(lane, ticket);
         resolve();
       });
       if (lane.timer === undefined) this.#drain(lane);

@@ -1,11 +1,10 @@
-import type { Clock, Timer } from "@kvorum/base";
+import type { Timer } from "@kvorum/base";
 import type { Holders } from "../../../shared/admission/holders.ts";
 import { serverLimits } from "../../../shared/limits.ts";
 import type { LimitsReport } from "../../../shared/observe/limit-metrics.ts";
 import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
-import type { CallHook } from "../call/call-hook.ts";
 import type { Counted } from "../call/client-shares.ts";
-import { CallRates } from "./call-rates.ts";
+import { CallRates, type CallRatesOptions } from "./call-rates.ts";
 import { ClientLimits } from "./client-limits.ts";
 import { limitBounds } from "./limits.ts";
 import { type LimitsFile, limitsOf } from "./limits-file.ts";
@@ -13,12 +12,10 @@ import type { Limit } from "./parse-limits.ts";
 import { PrefixLimits } from "./prefix-limits.ts";
 import { RATES } from "./throttle.ts";
 
-export interface UsageLimitsOptions {
+export interface UsageLimitsOptions extends Omit<CallRatesOptions, "clients"> {
   readonly file: Pick<LimitsFile, "rules" | "error" | "check">;
   readonly opened: Pick<OpenedStore, "store" | "auth">;
-  readonly hook: Pick<CallHook, "clientOf">;
   readonly holdersOf: (kind: Counted) => Pick<Holders, "entries">;
-  readonly clock: Clock;
   readonly proposalsQueuedBytesMax?: number | undefined;
 }
 
@@ -40,12 +37,12 @@ export class UsageLimits {
 
   constructor(options: UsageLimitsOptions) {
     this.#options = options;
-    const { file, opened, hook, clock } = options;
+    const { file, opened, clock } = options;
     const { proposalsQueuedBytesMax = serverLimits.proposalsQueuedBytesMax } = options;
     const waitingBytesMax = proposalsQueuedBytesMax * limitBounds.waitingFraction;
     this.prefixes = new PrefixLimits(opened, file);
     this.clients = new ClientLimits({ file, auth: opened.auth, clock, waitingBytesMax });
-    this.rates = new CallRates({ clients: this.clients, hook, clock });
+    this.rates = new CallRates({ ...options, clients: this.clients });
     this.prefixes.follow();
     this.#timer = clock.every(limitBounds.checkIntervalMs, () => {
       file.check();
