@@ -77,7 +77,8 @@ export const realpath = (path: string): Promise<string> =>
 
 export async function rm(path: string, options: RmOptions): Promise<void> {
   heldDirectories.vacate(path);
-  return fsCall("rm", path, options);
+  if (threads === undefined) return promises.rm(path, options);
+  return inThread("own", "rm", [path, options]);
 }
 
 export async function rename(from: string, to: string): Promise<void> {

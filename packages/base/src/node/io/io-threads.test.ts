@@ -60,6 +60,14 @@ test("a failed write or sync has the system's code, and the next call its own re
   await expect(pipe.datasync()).rejects.toMatchObject({ syscall: "fdatasync" });
 });
 
+test("a failed removal has the system's code", async () => {
+  const directory = scratchDirectory("removal");
+  await expect(nodeFileSystem.remove(`${directory}/.`, { recursive: true })).rejects.toMatchObject({
+    code: "EINVAL",
+  });
+  await expect(nodeFileSystem.remove(directory)).rejects.toMatchObject({ code: "ERR_FS_EISDIR" });
+});
+
 test("a close waits for the calls before it, and refuses those after it", async () => {
   const file = await nodeFileSystem.open(join(base, "closed"), "create");
   const written = file.write(Buffer.alloc(3 * SHARED_BYTES), 0);

@@ -3,6 +3,7 @@ import { readSync, realpathSync, writeSync } from "node:fs";
 import { receiveMessageOnPort, workerData } from "node:worker_threads";
 import { loadFallocate } from "../native-calls.ts";
 import { type Call, detached, type IoThreadData, type Outcome, State } from "./protocol.ts";
+import { removeSync } from "./remove-sync.ts";
 
 const { port, state, write, bytes } = workerData as IoThreadData;
 
@@ -11,6 +12,7 @@ const OWN = {
     readSync(descriptor, bytes, 0, length, position),
   // The plain one is written in JavaScript, and differs from that of `node:fs/promises`.
   realpathSync: realpathSync.native,
+  rmSync: removeSync,
   fallocateSync: (descriptor: number, sizeBytes: number) =>
     loadFallocate()?.(descriptor, 0, 0, sizeBytes),
 };
