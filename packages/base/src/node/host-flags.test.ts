@@ -8,6 +8,14 @@ test.each([
     '--permission --allow-fs-read="/a \\"b" --allow-worker',
     ["--permission", '--allow-fs-read=/a "b', "--allow-worker"],
   ],
+  [
+    "--allow-natives-syntax --allow_unsafe_function_constructor --allow_addons --no-warnings",
+    ["--allow-addons", "--no-warnings"],
+  ],
+  [
+    "--preserve-symlinks-main --no-addons --no-deprecation --cpu-prof --heap-prof",
+    ["--preserve-symlinks-main", "--no-addons", "--no-deprecation", "--cpu-prof", "--heap-prof"],
+  ],
   ['--require "/my app/.pnp.cjs" --require agent.cjs', ["--require=/my app/.pnp.cjs"]],
 ])("of %s, a thread gets %j", (nodeOptions, kept) => {
   const { execArgv } = process;

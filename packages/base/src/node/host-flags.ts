@@ -53,7 +53,9 @@ export function withPreloads(): NodeStart {
   return hasInputType ? { execArgv: keptFlags(process.execArgv, () => true) } : {};
 }
 
-function keptFlags(args: readonly string[], keepsPreload: (preload: string) => boolean): string[] {
+function keptFlags(given: readonly string[], keepsPreload: (preload: string) => boolean): string[] {
+  // Node reads an underscore in a flag's name as a dash.
+  const args = given.map((word) => word.replace(/^--[^=]+/, (flag) => flag.replaceAll("_", "-")));
   const type = "string" as const;
   const options = {
     ...Object.fromEntries([...PRELOADS, ...KEPT.withValue].map((name) => [name, { type }])),
@@ -63,7 +65,9 @@ function keptFlags(args: readonly string[], keepsPreload: (preload: string) => b
   return parseArgs({ args, options, strict: false, tokens: true }).tokens.flatMap((token) => {
     if (token.kind !== "option") return [];
     const { name, value } = token;
-    if (value === undefined) return KEPT.switches.test(name) ? [`--${name}`] : [];
+    // A thread refuses V8's flags, and some of them are named like permissions.
+    const isKeptSwitch = KEPT.switches.test(name) && process.allowedNodeEnvironmentFlags.has(name);
+    if (value === undefined) return isKeptSwitch ? [`--${name}`] : [];
     const isKept = PRELOADS.includes(name) ? keepsPreload(value) : KEPT.withValue.includes(name);
     return isKept ? [`--${name}=${value}`] : [];
   });
