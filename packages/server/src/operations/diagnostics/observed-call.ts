@@ -27,6 +27,8 @@ export interface Observers {
 
 /** A larger request is released once it is applied, since a client may stall its response. */
 const KEPT_REQUEST_BYTES_MAX = 64 * 1024;
+/** Slow requests that are logged in a second. Under overload every request is slow. */
+const SLOW_LINES_PER_SECOND_MAX = 10;
 
 /**
  * One call, from its start to its end. By default it is the only object that the diagnostics
@@ -187,8 +189,8 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
 
   #log(level: "debug" | "warn", code: StatusCode, tookMs: number): void {
     const { logger, clock } = this.#observers;
-    // Under overload every request is slow, and the log's sampler drops most of these lines.
-    if (logger.drops?.(level, "request stats")) return;
+    const linesMax = logger.isDebug ? undefined : SLOW_LINES_PER_SECOND_MAX;
+    if (logger.drops?.(level, "request stats", linesMax)) return;
     const stats = this.#requestStats();
     logger[level]("request stats", {
       "start time": new Date(clock.wallMs() - tookMs),

@@ -1,6 +1,8 @@
 import { etcdserverpb as pb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import { expect, test } from "vitest";
+import { createLogger } from "../../shared/observe/logger.ts";
 import { encoded, observed, rangeOf } from "./testing/observed.ts";
 
 const key = Buffer.from("k\xff", "latin1");
@@ -29,6 +31,22 @@ test("a slow request is a warning with etcd's fields, and a quick one is not log
       "response size": 70,
       "request content": 'key:"k\\xff" limit:5 sort_order:DESCEND keys_only:true',
     },
+  ]);
+});
+
+test("an overloaded member logs ten slow requests a second, and the number of the others", () => {
+  const lines: { msg: string; count?: number }[] = [];
+  const log = createLogger({
+    config: { level: "info", format: "json", outputs: [], rotation: undefined },
+    clock: new SimulatedClock(),
+    sink: { write: (line) => void lines.push(JSON.parse(line)), close() {} },
+  });
+  const { ask } = observed({ log });
+  for (let i = 0; i < 500; i++) ask("KV/Range", rangeOf("slow"), { tookMs: 400 });
+  log.close();
+  expect(lines.map(({ msg, count }) => count ?? msg)).toEqual([
+    ...Array(10).fill("request stats"),
+    490,
   ]);
 });
 

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import type { Clock } from "@kvorum/base";
+import { type Clock, SimulatedClock } from "@kvorum/base";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeEach, describe, expect, it } from "vitest";
 import type { LoggingConfig } from "../config/config.ts";
@@ -172,4 +172,27 @@ it("asking before each line builds only the lines that are written, and as many 
   }
   expect([plain.lines.length, asking.lines.length, built]).toEqual([109, 109, 109]);
   expect(asking.logger.drops!("debug", "other")).toBe(true);
+});
+
+it("keeps to a stricter limit, and says a second later or at its close how many it left out", () => {
+  const clock = new SimulatedClock();
+  const written: object[] = [];
+  const sink = { write: (line: string) => void written.push(JSON.parse(line)), close() {} };
+  const logger = createLogger({ config: JSON_TO_STDERR, clock, sink });
+  const flood = (count: number) => {
+    for (let i = 0; i < count; i++) if (!logger.drops!("warn", "slow", 2)) logger.warn("slow");
+  };
+  const slow = { msg: "slow" };
+  const leftOut = (count: number) => ({
+    level: "warn",
+    msg: "repeated log lines were left out",
+    "repeated message": "slow",
+    count,
+  });
+  flood(1_000);
+  clock.advance(5_000);
+  expect(written.splice(0)).toMatchObject([slow, slow, leftOut(998)]);
+  flood(3);
+  logger.close();
+  expect(written).toMatchObject([slow, slow, leftOut(1)]);
 });

@@ -18,8 +18,9 @@ export interface Logger {
   /**
    * True if this line would not be written, and it then counts as logged. A path that may log for
    * every request asks before it builds the fields.
+   * @param perSecondMax a limit on such lines that is stricter than the usual sampling
    */
-  drops?(level: "debug" | "warn", message: string): boolean;
+  drops?(level: "debug" | "warn", message: string, perSecondMax?: number): boolean;
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;
   warn(message: string, fields?: LogFields): void;
@@ -30,7 +31,7 @@ export interface Logger {
 
 /** A logger that owns its outputs. */
 export interface NodeLogger extends Logger {
-  /** Closes the files. Lines are written at once, so nothing is left to flush. */
+  /** Logs how many lines were left out in the last second, and closes the files. */
   close(): void;
 }
 
@@ -65,7 +66,7 @@ const ERROR_NAMES = ["error", "reason", "stack"];
  *
  * Lines are written synchronously: few are logged, and the last one before a crash matters most. Of
  * equal messages in one second only the first hundred and then each hundredth are written, as in
- * etcd, so that an error in a loop can't fill the disk.
+ * etcd, so that an error in a loop can't fill the disk. A further line says how many were left out.
  * @throws when a log file can't be opened
  */
 export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger {
@@ -80,7 +81,9 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
     },
     { write: (line: string) => sinks.forEach((each) => void each.write(line)) },
   );
-  const sampler = new LogSampler(clock);
+  const sampler = new LogSampler<Level>(clock, (level, message, count) =>
+    logger[level]("repeated log lines were left out", { "repeated message": message, count }),
+  );
   const write = (level: Level, message: string, fields: LogFields | undefined, entry: Entry) => {
     if (!lines.isLevelEnabled(level) || !sampler.admits(level, message)) return;
     lines[level]({ caller: callerOf(entry), msg: message, ...presentable(fields) });
@@ -88,7 +91,8 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
   // Each method passes itself, so that the caller shown is the frame below it.
   const logger: NodeLogger = {
     isDebug: config.level === "debug",
-    drops: (level, message) => !lines.isLevelEnabled(level) || sampler.drops(level, message),
+    drops: (level, message, perSecondMax) =>
+      !lines.isLevelEnabled(level) || sampler.drops(level, message, perSecondMax),
     debug: function debug(message, fields) {
       write("debug", message, fields, debug);
     },
@@ -104,7 +108,10 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
     fatal: function fatal(message, fields) {
       write("fatal", message, fields, fatal);
     },
-    close: () => sinks.forEach((each) => void each.close()),
+    close() {
+      sampler.flush();
+      for (const each of sinks) each.close();
+    },
   };
   return logger;
 }

@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { type Peer, Status, type StatusCode } from "@kvorum/grpc";
-import type { LogFields } from "../../../shared/observe/logger.ts";
+import type { LogFields, Logger } from "../../../shared/observe/logger.ts";
 import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import type { TokenNames } from "../clients.ts";
@@ -36,11 +36,12 @@ export interface Asked {
 export function observed({
   isAudited = false,
   isDebug = false,
+  log = undefined as Logger | undefined,
   tokens = {} as Partial<TokenNames>,
 } = {}) {
   const clock = new SimulatedClock();
   const logged: LogFields[] = [];
-  const logger = {
+  const logger = log ?? {
     ...recordingLogger((level, msg, fields) => logged.push({ level, msg, ...fields })),
     isDebug,
   };
