@@ -80,17 +80,20 @@ const LOAD_FLAGS = [
   ["processes", "processes"],
 ] as const;
 
-/** "256", or a range such as "100-10000". */
+/** "256", "4KB", or a range such as "100-10KB". */
 function valueSizesOf(flags: Flags): Partial<Pick<OpenEnded, "valueBytes" | "valueRange">> {
   const text = flags["value-size"];
   if (text === undefined) return {};
-  if (text.includes(",") || !Number.isNaN(Number(text))) {
+  if (text.includes(",") || !Number.isNaN(numberIn("value-size", text))) {
     // In a sweep, it must override the range of the first point.
     return { valueBytes: parseNumber("value-size", text), valueRange: undefined };
   }
-  const [, min = Number.NaN, max = Number.NaN] = /^(\d+)-(\d+)$/.exec(text)?.map(Number) ?? [];
-  if (min <= max) return { valueBytes: Math.round((min + max) / 2), valueRange: [min, max] };
-  const remedy = "give bytes, such as 256, or a range that begins with its smaller end, 100-10000";
+  const [first = "", last = "", more] = text.split("-");
+  const [min, max] = [bytesIn(first), bytesIn(last)];
+  if (more === undefined && min <= max && Number.isInteger(min)) {
+    return { valueBytes: Math.round((min + max) / 2), valueRange: [min, max] };
+  }
+  const remedy = `${SIZE_REMEDY}, or a range that begins with its smaller end, 100-10KB`;
   throw new BenchError("USAGE", `--value-size ${JSON.stringify(text)}: ${remedy}`);
 }
 
@@ -107,20 +110,37 @@ export function numberOf(flags: Flags, name: keyof Flags): number | undefined {
   return flags[name] === undefined ? undefined : parseNumber(name, String(flags[name]));
 }
 
+/** @throws BenchError "USAGE" */
 export function parseNumber(name: keyof Flags, text: string): number {
-  if (text.trim() !== "" && !Number.isNaN(Number(text))) return Number(text);
-  const hint = text.includes(",") ? "; only compare sweeps over a list" : "";
+  const value = numberIn(name, text);
+  if (!Number.isNaN(value)) return value;
+  const ofSize = SIZE_FLAGS.includes(name) ? `; ${SIZE_REMEDY}` : "";
+  const hint = text.includes(",") ? "; only compare sweeps over a list" : ofSize;
   throw new BenchError("USAGE", `--${name} ${JSON.stringify(text)} is no number${hint}`);
 }
 
-const BYTE_UNITS: Record<string, number> = { MB: 1e6, GB: 1e9, MiB: 2 ** 20, GiB: 2 ** 30 };
+/** The number in one value of a flag; NaN if there is none. A size may have a unit. */
+export function numberIn(name: keyof Flags, text: string): number {
+  if (SIZE_FLAGS.includes(name)) return bytesIn(text);
+  return text.trim() === "" ? Number.NaN : Number(text);
+}
 
-/** "20GB". @throws BenchError "USAGE" */
+const SIZE_FLAGS: readonly (keyof Flags)[] = ["key-size", "value-size"];
+const SIZE_REMEDY = "give a size such as 256, 4KB or 1MiB";
+
+/** "256", "4kb" or "1.5 MiB"; NaN for anything else. KB is 1,000, as in an engine's settings. */
+function bytesIn(text: string): number {
+  const [, number, prefix, binary] =
+    /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b$/i.exec(text.trim()) ?? [];
+  if (number === undefined) return text.trim() === "" ? Number.NaN : Number(text);
+  const power = prefix === undefined ? 0 : 1 + "kmgt".indexOf(prefix.toLowerCase());
+  return Math.round(Number(number) * (binary ? 1024 : 1000) ** power);
+}
+
+/** "20GB". The unit is required, since a bare 20 is surely a slip. @throws BenchError "USAGE" */
 export function bytesOf(flags: Flags, name: keyof Flags): number {
   const text = String(flags[name]);
-  const [, number, unit] = /^(\d+(?:\.\d+)?) ?([MG]i?B)$/.exec(text) ?? [];
-  const bytes = Number(number) * (BYTE_UNITS[unit ?? ""] ?? 0);
-  if (bytes > 0) return bytes;
+  if (/b$/i.test(text) && bytesIn(text) > 0) return bytesIn(text);
   throw new BenchError(
     "USAGE",
     `--${name} ${JSON.stringify(text)}: a size is such as 500MB or 20GB`,

@@ -1,10 +1,16 @@
+import { symlinkSync } from "node:fs";
+import { devNull } from "node:os";
+import { join } from "node:path";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import { BenchError } from "../../bench-error.ts";
 import { parseMembers, settingsOf } from "../../compare/settings.ts";
 import { findWorkloads } from "../../workloads/catalogue.ts";
+import { sweepOf } from "../planning/sweep.ts";
 import { parseCommandLine } from "./command-line.ts";
 import { loadOptions, roundsOf, targetsOf } from "./flag-values.ts";
 import { VERBS } from "./flags.ts";
+import { checkPaths } from "./output-paths.ts";
 import { helpText } from "./program.ts";
 import { programName } from "./program-name.ts";
 
@@ -61,6 +67,28 @@ describe("the command line", () => {
     expect(loadOptions({ keys: "7" })).toMatchObject({ keyCount: 7, seconds: 3 });
     expect(faultOf(() => loadOptions({ seconds: "soon" }))).toContain('--seconds "soon"');
     expect(faultOf(() => roundsOf({ rounds: "0" }))).toContain("--rounds 0");
+  });
+
+  it("reads sizes with units, also in a range and in a sweep", () => {
+    const load = loadOptions({ "value-size": "4KB", "key-size": "0.5 kib" });
+    expect(load).toMatchObject({ valueBytes: 4000, keyBytes: 512 });
+    expect(loadOptions({ "value-size": "100-1MiB" }).valueRange).toEqual([100, 2 ** 20]);
+    const points = sweepOf(parseCommandLine(["--value-size", "4kB,256B,1KiB"])!);
+    expect(points.map(({ at }) => at[0]!.value)).toEqual([256, 1024, 4000]);
+    for (const text of ["4K", "KB", "1KB-100", "1-2-3", "1KB-"]) {
+      expect(faultOf(() => loadOptions({ "value-size": text }))).toContain("such as 256, 4KB");
+    }
+    expect(faultOf(() => loadOptions({ "value-size": "2MB" }))).toContain("from 0 to 1048576");
+    expect(faultOf(() => loadOptions({ keys: "4KB" }))).toContain("is no number");
+  });
+
+  it("gives no two reports one file, unless that is a device", () => {
+    const directory = scratchDirectory("outputs");
+    symlinkSync(directory, join(directory, "link"));
+    const [json, csv] = [join(directory, "report"), join(directory, "link", "report")];
+    expect(faultOf(() => checkPaths({ json, csv }))).toContain("is the file of --json too");
+    expect(faultOf(() => checkPaths({ file: json, chart: json }))).toContain("page to update");
+    expect(faultOf(() => checkPaths({ json: devNull, html: devNull }))).toBe("no fault");
   });
 
   it.each(["replay", "advise --quick", "compare --quick"])(

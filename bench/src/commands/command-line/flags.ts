@@ -234,7 +234,7 @@ const STORED = {
   "value-size": {
     ...GENERATED,
     value: "BYTES",
-    help: "size of a value, or a range of sizes that are equally frequent: 100-10000",
+    help: "size of a value, such as 256 or 4KB, or a range of equally frequent sizes: 100-10KB",
     defaults: { all: DEFAULT_LOAD.valueBytes },
   },
   entropy: {

@@ -1,5 +1,5 @@
 import { accessSync, constants, existsSync, mkdirSync, statSync } from "node:fs";
-import { dirname, resolve, sep } from "node:path";
+import { basename, dirname, resolve, sep } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { BenchError } from "../../bench-error.ts";
 import type { Flags } from "./flags.ts";
@@ -17,38 +17,49 @@ export function checkPaths(flags: Flags): void {
   if (profiles !== undefined) {
     checked("cpu-profile", profiles, () => mkdirSync(profiles, { recursive: true }));
   }
-  // These files are only read, even if a slip names one as an output.
+  checkOutputs(flags);
+}
+
+/** Each output needs a file of its own, which is no input. @throws BenchError "USAGE" */
+export function checkOutputs(flags: Flags): void {
   const { snapshot, metrics, baseline, from } = flags;
-  const inputs = Object.entries({ snapshot, "metrics page": metrics, baseline, report: from });
+  const inputs = { snapshot, "metrics page": metrics, baseline, report: from };
+  const taken = Object.entries({ ...inputs, "page to update": flags.file });
   for (const flag of ["json", "html", "csv", "markdown", "chart"] as const) {
     const path = flags[flag];
     if (path === undefined) continue;
     writableFile(flag, path);
-    for (const [what, paths = []] of inputs) {
+    for (const [what, paths = []] of taken) {
       if (![paths].flat().map(identityOf).includes(identityOf(path))) continue;
       throw new BenchError("USAGE", `--${flag} ${path} is the ${what}: name another file`);
     }
+    // A device or a pipe, such as /dev/null, takes several reports.
+    if (!existsSync(path) || statSync(path).isFile()) taken.push([`file of --${flag} too`, path]);
   }
 }
 
 function identityOf(path: string): string {
-  const found = existsSync(path) ? statSync(path) : undefined;
-  return found === undefined ? resolve(path) : `${found.dev} ${found.ino}`;
+  if (existsSync(path)) {
+    const { dev, ino } = statSync(path);
+    return `${dev} ${ino}`;
+  }
+  // A new file may be named through a link to its directory.
+  const whole = resolve(path);
+  return `${identityOf(dirname(whole))}${sep}${basename(whole)}`;
 }
 
 /**
- * Returns `path` if a file can be written there. It opens nothing, so an earlier report stays and
+ * Checks that a file can be written at `path`. It opens nothing, so an earlier report stays and
  * the reader of a named pipe sees no early end.
  * @throws BenchError "USAGE"
  */
-export function writableFile(flag: string, path: string): string {
+function writableFile(flag: string, path: string): void {
   const found = checked(flag, path, () => statSync(path, { throwIfNoEntry: false }));
   if (found?.isDirectory() || path === "" || path.endsWith("/") || path.endsWith(sep)) {
     throw new BenchError("USAGE", `--${flag} ${path} can't be written: name a file`);
   }
   const target = found === undefined ? `${dirname(path)}${sep}` : path;
   checked(flag, path, () => accessSync(target, constants.W_OK));
-  return path;
 }
 
 function checked<T>(flag: string, path: string, look: () => T): T {

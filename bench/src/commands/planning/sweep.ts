@@ -3,7 +3,8 @@ import type { CurvePosition } from "../../compare/run-record.ts";
 import type { Setting } from "../../compare/settings.ts";
 import type { CommandLine } from "../command-line/command-line.ts";
 import { checkLists } from "../command-line/engine-list.ts";
-import { listedFlags, loadOptions, type OpenEnded } from "../command-line/flag-values.ts";
+import { listedFlags, loadOptions, numberIn, type OpenEnded } from "../command-line/flag-values.ts";
+import type { Flags } from "../command-line/flags.ts";
 
 /** One of the loads that a command line asks for. */
 export interface SweepPoint {
@@ -40,10 +41,10 @@ export function sweepOf({ flags, given }: CommandLine): SweepPoint[] {
 }
 
 /** Numbers are sorted. A list with names or ranges keeps its order. */
-function entriesOf(axis: string, list: string): (number | string)[] {
+function entriesOf(axis: keyof Flags, list: string): (number | string)[] {
   const texts = list.split(",");
-  const isNumeric = texts.every((text) => text.trim() !== "" && !Number.isNaN(Number(text)));
-  const entries = isNumeric ? texts.map(Number).sort((a, b) => a - b) : texts;
+  const numbers = texts.map((text) => numberIn(axis, text));
+  const entries = numbers.some(Number.isNaN) ? texts : numbers.sort((a, b) => a - b);
   // "100,000" is meant as one number.
   if (new Set<unknown>(entries).size === texts.length && !texts.some((text) => /^0\d/.test(text))) {
     return entries;
