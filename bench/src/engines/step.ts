@@ -38,7 +38,7 @@ export interface StepResult
   readonly latenciesMs?: readonly number[];
 }
 
-/** One with `needsControl` closes its store and opens it again, so the engine must be persistent. */
+/** A step with `needsControl` closes its store and reopens it, so the engine must be persistent. */
 export interface EngineStep extends Workload<StepContext, StepResult> {
   /** It gets a new, empty store; the step before it must have closed the old one. */
   readonly startsAnew?: true;

@@ -2,10 +2,10 @@ import { nodeClock, SIGNAL_ECHO_MS } from "@kvorum/base/node";
 
 const SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
-/** Takes the signals that end a process, so that a long run can end in good order. */
+/** Handles the signals that end a process, so that a long run can end in good order. */
 export interface Interruption {
   isInterrupted(): boolean;
-  /** Gives the signals back. */
+  /** Restores the previous signal handlers. */
   release(): void;
 }
 
