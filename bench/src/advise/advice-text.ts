@@ -2,7 +2,14 @@ import { isEtcd, type ReportedTarget } from "../compare/run-record.ts";
 import { replayNotes } from "../replay/replay-notes.ts";
 import { roundsRun } from "../report/conditions.ts";
 import type { FigureLine } from "../report/figure-cells.ts";
-import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, shortName } from "../report/format.ts";
+import {
+  formatFinding,
+  formatList,
+  NO_CLEAR_DIFFERENCE,
+  saysNothing,
+  shortName,
+  TOO_FEW_ROUNDS,
+} from "../report/format.ts";
 import type { Paragraph } from "../report/paragraphs.ts";
 import type { Verdict } from "../statistics/paired-ratio.ts";
 import { type Advice, hasFaults } from "./advice.ts";
@@ -74,9 +81,16 @@ function why(advice: Advice): string {
   }
   const level = [...scores].filter(([, { interval }]) => (interval?.high ?? 1) >= 1);
   if (level.length === 0) return `Its ${score} is clearly the best of the engines.`;
-  const names = formatList(level.map(([name]) => shortName(name)));
+  const { undecided, unclear } = Object.groupBy(level, ([, ratio]) =>
+    saysNothing(ratio) ? "undecided" : "unclear",
+  );
+  const names = (some: typeof level) => formatList(some.map(([name]) => shortName(name)));
+  const findings = [
+    unclear && `shows ${NO_CLEAR_DIFFERENCE} to ${names(unclear)}`,
+    undecided && `has ${TOO_FEW_ROUNDS} for a comparison with ${names(undecided)}`,
+  ].filter(Boolean);
   const rest = level.length < scores.size ? " The others are clearly behind." : "";
-  return `The ${score} shows ${NO_CLEAR_DIFFERENCE} to ${names}, and a tie goes to ${base}.${rest}`;
+  return `The ${score} ${findings.join(" and ")}, and a tie goes to ${base}.${rest}`;
 }
 
 /** The rows in which `target` is clearly better or worse than the choice, with both figures. */

@@ -54,10 +54,7 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
   const scored = planned.filter(
     ({ needsDisk, weight }) => weight > 0 && (exceedsMemory || !needsDisk),
   );
-  const measures = scored.filter(({ workload, of, isTooShort }) => {
-    const runs = allRunsOf(report, workload);
-    return samplesOf(runs, of).size > 0 && !runs.some((run) => isTooShort?.(run));
-  });
+  const measures = scored.filter((one) => samplesOf(allRunsOf(report, one.workload), one).size > 0);
   const clean = report.targets.filter((one) => !isEtcd(one) && !hasFaults(report, one.name));
   const lacking = (some: readonly Measure[]) =>
     clean.filter((target) =>
@@ -136,7 +133,7 @@ function meritsOf(
   target: string,
   { measures, weights }: { measures: readonly Measure[]; weights: readonly number[] },
 ): Samples {
-  const all = measures.map(({ workload, of }) => samplesOf(runsOf(report, workload, target), of));
+  const all = measures.map((one) => samplesOf(runsOf(report, one.workload, target), one));
   const rounds = [...(all[0]?.keys() ?? [])].filter((round) => all.every((one) => one.has(round)));
   const merit = (round: number): number =>
     measures.reduce((product, { isLessBetter = true }, i) => {

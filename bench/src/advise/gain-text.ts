@@ -1,7 +1,7 @@
 import type { Comparison } from "../compare/run-record.ts";
 import { roundsRun } from "../report/conditions.ts";
 import { type Figure, figureLine } from "../report/figure-cells.ts";
-import { formatList, formatNumber, shortName } from "../report/format.ts";
+import { formatList, formatNumber, shortName, TOO_FEW_ROUNDS } from "../report/format.ts";
 import type { Verdict } from "../statistics/paired-ratio.ts";
 
 /** With fewer, the intervals are so wide that "nothing" would be said of a large gain. */
@@ -15,7 +15,7 @@ export interface Stakes {
   readonly all: readonly Figure[];
 }
 
-/** One sentence on what clearly changes with `engine` in place of `etcd`. */
+/** Says what clearly changes with `engine` in place of `etcd`. */
 export function gainText(
   report: Comparison,
   { engine, etcd }: { readonly engine: string; readonly etcd: string },
@@ -39,10 +39,12 @@ export function gainText(
   const inAny = (list: string): string => (list === "" ? "nothing" : `in ${list}`);
   const load = `taken as ${formatNumber(Number(report.options.steadyRate))} writes a second`;
   const further = where("better", others);
+  const undecided = where("undecided", all);
   return (
     `As far as ${rounds} rounds can tell, with ${change} you would gain ` +
     `${inAny(where("better", atLoad))} at your load (${load}; --rate sets it), ` +
     `${further && `gain in ${further}, `}and lose ` +
-    `${inAny(where("worse", all))}.`
+    `${inAny(where("worse", all))}.` +
+    (undecided && ` There are ${TOO_FEW_ROUNDS} to tell about ${undecided}.`)
   );
 }

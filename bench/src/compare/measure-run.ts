@@ -48,7 +48,7 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const load = { ...options.load, tls, endpoints: servers.map(({ endpoint }) => endpoint) };
   const server = controlOf(host);
   await workload.prepare?.({ load, server, data });
-  const diskBefore = await diskUsageOf(host);
+  const { inUseBytes: inUseBefore } = await diskUsageOf(host);
   const awaited = leadership ? [...servers, leadership.leader] : servers;
   const time = await TimeWatch.start({ members: watched(host, workload, awaited), workload, load });
   const { meter } = time;
@@ -87,8 +87,11 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       : undefined;
   const anonymous = anonymousMemoryOf(host);
   const usage = usagePoints(sampler.stop(total));
+  const explained = await time.explain(result);
+  const { inUseBytes, ...disk } = await diskUsageOf(host);
+  const storeGrowthBytes = (inUseBytes - inUseBefore) / host.members.length;
   return {
-    ...(await time.explain(result)),
+    ...explained,
     workload: options.name,
     target: host.target.name,
     round: options.round,
@@ -106,7 +109,8 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       cost?.writtenBytes === undefined || userBytes === 0
         ? undefined
         : cost.writtenBytes / userBytes,
-    ...(await diskUsageOf(host, diskBefore)),
+    ...disk,
+    ...(Number.isFinite(storeGrowthBytes) && { storeGrowthBytes }),
   };
 }
 
@@ -126,19 +130,22 @@ function watched({ target }: Host, workload: Workload, servers: ServerProcess[])
 /**
  * An engine may keep its data outside its directory, on a database server for one. So a store
  * counts as at least the size that the engine's `stat()` reports.
+ *
+ * `inUseBytes` is what the members report, or NaN. The files can't tell what a put adds: it may go
+ * into free pages, and an engine's own log grows and shrinks by megabytes.
  */
-async function diskUsageOf({ target, members, options }: Host, before = { storeBytes: 0 }) {
-  const hasStat = target.backend !== undefined && target.isPersistent;
-  let [diskBytes, storeBytes] = [0, 0];
+async function diskUsageOf({ target, members, options }: Host) {
+  let [diskBytes, storeBytes, inUseBytes] = [0, 0, 0];
   for (const member of members) {
-    const status = hasStat ? await statusOf(member, options.identity) : undefined;
+    const status = target.isPersistent ? await statusOf(member, options.identity) : undefined;
     const filesBytes = directoryBytes(member.dataDir, LOG_DIRECTORY);
-    const elsewhereBytes = Math.max(0, (status?.dbSize ?? 0) - filesBytes);
+    const reportedBytes = target.backend === undefined ? 0 : (status?.dbSize ?? 0);
+    const elsewhereBytes = Math.max(0, reportedBytes - filesBytes);
     diskBytes += directoryBytes(member.dataDir) + elsewhereBytes;
     storeBytes += filesBytes + elsewhereBytes;
+    inUseBytes += status?.dbSizeInUse ?? Number.NaN;
   }
-  const storeGrowthBytes = (storeBytes - before.storeBytes) / members.length;
-  return { diskBytes, storeBytes, storeGrowthBytes };
+  return { diskBytes, storeBytes, inUseBytes };
 }
 
 /** The WAL's directory in both servers; it does not count as part of the store. */

@@ -47,7 +47,7 @@ export interface RunRecord extends Partial<Limit> {
   readonly diskBytes?: number;
   /** The data directory without the write-ahead log. */
   readonly storeBytes?: number;
-  /** By how much that grew during the run, for each member. */
+  /** By how much the size in use grew during the run, for each member. */
   readonly storeGrowthBytes?: number;
 }
 

@@ -12,6 +12,10 @@ import { formatFinding, shortName } from "./format.ts";
 import { CPU, P99, type Quantity, RATE } from "./quantities.ts";
 import { runsOf, samplesOf } from "./summary.ts";
 
+type Measure = Pick<Quantity, "of" | "isTooShort">;
+
+const PER_CPU: Measure = { of: (run) => 1 / CPU.of(run)! };
+
 /** How a report's figures have changed since an earlier one of the same load. */
 export function baselineOf(now: Comparison, before: Comparison, failBelow?: number): Baseline {
   const yardstick = yardstickOf(now, before);
@@ -23,19 +27,19 @@ export function baselineOf(now: Comparison, before: Comparison, failBelow?: numb
       const workload = row.name;
       // No run is made of what the machine or the engine lacks.
       if ([now, before].every((one) => runsOf(one, workload, target).length === 0)) return [];
-      const changeOf = (of: Quantity["of"]): Ratio | undefined => {
+      const changeOf = (quantity: Measure): Ratio | undefined => {
         const valuesOf = (report: Comparison): number[] => {
-          const own = [...cleanSamples(report, { workload, target }, of)];
+          const own = [...cleanSamples(report, { workload, target }, quantity)];
           if (yardstick === undefined) return own.map(([, value]) => value);
-          const divisors = cleanSamples(report, { workload, target: yardstick }, of);
+          const divisors = cleanSamples(report, { workload, target: yardstick }, quantity);
           return own.map(([round, value]) => value / divisors.get(round)!).filter(Number.isFinite);
         };
         return unpairedRatio(valuesOf(now), valuesOf(before));
       };
       // A part of a run, or a server that tells no CPU time, has only its rate.
-      const perCpu = isPaced(now, row) ? changeOf((run) => 1 / CPU.of(run)!) : undefined;
-      const speed = perCpu ?? changeOf(RATE.of);
-      return [{ workload, target, speed, p99: changeOf(P99.of), cpu: changeOf(CPU.of) }];
+      const perCpu = isPaced(now, row) ? changeOf(PER_CPU) : undefined;
+      const speed = perCpu ?? changeOf(RATE);
+      return [{ workload, target, speed, p99: changeOf(P99), cpu: changeOf(CPU) }];
     }),
   );
   return { commit: before.commit, startedAt: before.startedAt, yardstick, failBelow, changes };
@@ -63,12 +67,12 @@ function isPaced(report: Comparison, { family }: ReportedWorkload): boolean {
 function cleanSamples(
   report: Comparison,
   row: Pick<Change, "workload" | "target">,
-  of: Quantity["of"],
+  quantity: Measure,
 ) {
   const runs = runsOf(report, row.workload, row.target);
   return samplesOf(
     runs.filter(({ result }) => Object.keys(result.errors).length === 0),
-    of,
+    quantity,
   );
 }
 

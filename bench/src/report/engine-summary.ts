@@ -1,7 +1,7 @@
 import { type Comparison, isFill } from "../compare/run-record.ts";
 import type { Verdict } from "../statistics/paired-ratio.ts";
 import { type FigureLine, figureLine } from "./figure-cells.ts";
-import { formatFinding, formatList, NO_CLEAR_DIFFERENCE } from "./format.ts";
+import { formatFinding, formatList, NO_CLEAR_DIFFERENCE, TOO_FEW_ROUNDS } from "./format.ts";
 import { BARE_RATE } from "./quantities.ts";
 import { wrap } from "./terminal.ts";
 
@@ -50,6 +50,7 @@ function verdicts(lines: readonly FigureLine[], column: number): string {
     faster: where("better"),
     slower: where("worse"),
     [NO_CLEAR_DIFFERENCE]: where("unclear"),
+    [`${TOO_FEW_ROUNDS} to tell`]: where("undecided"),
   }).filter(([, workloads]) => workloads.length > 0);
   const said = groups.map(([verdict, workloads]) => `${verdict} in ${named(workloads)}`);
   return said.length === 0 ? "" : `In all: ${said.join("; ")}.`;

@@ -2,7 +2,7 @@ import { type Comparison, isEtcd } from "../compare/run-record.ts";
 import { median } from "../statistics/median.ts";
 import { pairedRatio, type Ratio, type Verdict, verdictOf } from "../statistics/paired-ratio.ts";
 import { type Ranking, rank } from "../statistics/ranking.ts";
-import { formatFinding } from "./format.ts";
+import { formatFinding, TOO_FEW_CALLS } from "./format.ts";
 import type { Quantity } from "./quantities.ts";
 import { runsOf, samplesOf } from "./summary.ts";
 
@@ -39,7 +39,6 @@ export interface FigureCell {
 }
 
 const NOT_MEASURED = "not measured";
-const TOO_FEW = "too few calls";
 
 /** Explains that text, if a cell has it; else "". */
 export function notMeasuredNote(lines: readonly FigureLine[]): string {
@@ -51,15 +50,17 @@ export function notMeasuredNote(lines: readonly FigureLine[]): string {
 
 /** Medians over the rounds, and ratios paired by round. */
 export function figureLine(comparison: Comparison, figure: Figure): FigureLine {
-  const { label, workload, of, format, isLessBetter = true, isShare } = figure;
+  const { label, workload, format, isLessBetter = true, isShare } = figure;
   const { targets } = comparison;
   const reference = targets.find(({ isReference }) => isReference)?.name;
-  const samples = (target: string) => samplesOf(runsOf(comparison, workload, target), of);
+  const samples = (target: string) => samplesOf(runsOf(comparison, workload, target), figure);
   const medianOf = (target: string) => median([...samples(target).values()]);
   // The report of an earlier release does not list the workload, and a failed target has no runs.
   const isListed = figure.needsDisk && comparison.workloads.some(({ name }) => name === workload);
   const absent = (name: string): string => {
-    if (runsOf(comparison, workload, name).some((run) => figure.isTooShort?.(run))) return TOO_FEW;
+    const runs = runsOf(comparison, workload, name);
+    const hasCalls = runs.some(({ result }) => result.latency.count > 0);
+    if (hasCalls && runs.some((run) => figure.isTooShort?.(run))) return TOO_FEW_CALLS;
     const hasRuns = comparison.runs.some(({ target }) => target === name);
     return isListed && !isEtcd({ name }) && hasRuns ? NOT_MEASURED : "-";
   };

@@ -41,6 +41,8 @@ export function formatRatio(ratio: number | undefined): string {
 }
 
 export const NO_CLEAR_DIFFERENCE = "no clear difference";
+export const TOO_FEW_ROUNDS = "too few rounds";
+export const TOO_FEW_CALLS = "too few calls";
 
 /** "3.91-5.40". */
 function formatBounds({ low, high }: NonNullable<Ratio["interval"]>): string {
@@ -58,7 +60,7 @@ export function formatInterval(ratio: Ratio | undefined): string {
 /** "4.58x, 3.91-5.40"; "4.58x" after one round; only the interval where the ratio could be noise. */
 export function formatFinding(ratio: Ratio): string {
   if (ratio.interval === undefined) return formatRatio(ratio.value);
-  if (isUnclear(ratio)) return formatInterval(ratio);
+  if (isUnclear(ratio) || saysNothing(ratio)) return formatInterval(ratio);
   return `${formatRatio(ratio.value)}, ${formatInterval(ratio)}`;
 }
 
@@ -72,12 +74,9 @@ export function formatBrief(ratio: Ratio | undefined): string {
   return `${isUnclear(ratio) ? "~" : ""}${formatBounds(ratio.interval)}x`;
 }
 
-const TOO_FEW_ROUNDS = "too few rounds";
-/** An interval that includes 1 and whose ends are further apart than this factor tells nothing. */
-const INTERVAL_FACTOR_MAX = 10;
-
-function saysNothing(ratio: Ratio): boolean {
-  return isUnclear(ratio) && ratio.interval!.high > INTERVAL_FACTOR_MAX * ratio.interval!.low;
+/** Whether the rounds are too few to tell anything of this ratio. */
+export function saysNothing(ratio: Ratio): boolean {
+  return verdictOf(ratio, { isLessBetter: false }) === "undecided";
 }
 
 function isUnclear(ratio: Ratio): boolean {

@@ -5,9 +5,9 @@ import {
   type ReportedTarget,
   type ReportedWorkload,
 } from "../compare/run-record.ts";
-import { pairedRatio, type Ratio, verdictOf } from "../statistics/paired-ratio.ts";
+import { pairedRatio, type Ratio, type Verdict, verdictOf } from "../statistics/paired-ratio.ts";
 import type { Figure } from "./figure-cells.ts";
-import { formatRatio, shortName, UNCLEAR_LEGEND } from "./format.ts";
+import { formatRatio, shortName, TOO_FEW_ROUNDS, UNCLEAR_LEGEND } from "./format.ts";
 import type { Quantity } from "./quantities.ts";
 import { medianOf, runsOf, samplesOf } from "./summary.ts";
 import { tableLines, wrap } from "./terminal.ts";
@@ -22,12 +22,16 @@ export interface HeatMap {
 }
 
 export interface HeatCell {
-  /** The median, and its ratio: "1.52x", or "~1.02x" if that may be noise. */
+  /** The median, and its ratio: "1.52x", or with one of `HEAT_LEGENDS`' marks, "~1.02x". */
   readonly text: string;
   readonly ratioText: string;
   /** The logarithm of the ratio to base 2, above 0 where this server is the better one. */
   readonly gain: number;
 }
+
+const MARKS: Partial<Record<Verdict, string>> = { unclear: "~", undecided: "?" };
+/** Each begins with the mark that it explains. */
+export const HEAT_LEGENDS = [UNCLEAR_LEGEND, `? ${TOO_FEW_ROUNDS}`];
 
 /** These quantities of every workload but the fill, labelled alike at all points of a sweep. */
 export function sweptFigures(report: Comparison, quantities: Record<string, Quantity>): Figure[] {
@@ -64,7 +68,7 @@ export function heatMaps(report: Comparison, figures: readonly Figure[]): HeatMa
     .values()
     .toArray();
   return maps
-    .filter((all) => all.some(({ runs, figure }) => samplesOf(runs, figure.of).size > 0))
+    .filter((all) => all.some(({ runs, figure }) => samplesOf(runs, figure).size > 0))
     .map((all) => {
       const first = all[0]!;
       const columns = [...new Set(all.map(({ x }) => String(x.value)))];
@@ -74,7 +78,7 @@ export function heatMaps(report: Comparison, figures: readonly Figure[]): HeatMa
           const point = all.find(({ x, y }) => `${y.value}` === head && `${x.value}` === column);
           const { figure, runs } = point ?? { ...first, runs: [] };
           const base = isAlone ? first.runs : runsOf(report, figure.workload, reference);
-          const ratio = pairedRatio(samplesOf(runs, figure.of), samplesOf(base, figure.of));
+          const ratio = pairedRatio(samplesOf(runs, figure), samplesOf(base, figure));
           return cellOf(figure, medianOf(runs, figure), ratio);
         }),
       }));
@@ -89,10 +93,9 @@ export function heatTables(maps: readonly HeatMap[], width: number | undefined):
   const tables = maps.map(({ caption, axes, columns, rows }) => {
     const body = rows.map(({ head, cells }) => [head, ...cells.map((cell) => cell.ratioText)]);
     const lines = tableLines([[axes, ...columns], ...body], width);
-    const hasUnclear = body.flat().some((text) => text.startsWith("~"));
-    return [wrap(caption + (hasUnclear ? ` (${UNCLEAR_LEGEND})` : ""), { width }), ...lines].join(
-      "\n",
-    );
+    const marks = HEAT_LEGENDS.filter(([mark]) => body.flat().some((text) => text[0] === mark));
+    const legend = marks.length === 0 ? "" : ` (${marks.join("; ")})`;
+    return [wrap(caption + legend, { width }), ...lines].join("\n");
   });
   return tables.length === 0 ? [] : [`\n${tables.join("\n\n")}\n`];
 }
@@ -101,8 +104,8 @@ function cellOf({ format, isLessBetter = true }: Figure, median: number, ratio?:
   const verdict = verdictOf(ratio, { isLessBetter });
   return {
     text: Number.isFinite(median) ? format(median) : "-",
-    ratioText: (verdict === "unclear" ? "~" : "") + formatRatio(ratio?.value),
-    gain: (isLessBetter ? -1 : 1) * Math.log2(ratio?.value ?? 1),
+    ratioText: (MARKS[verdict] ?? "") + formatRatio(ratio?.value),
+    gain: verdict === "undecided" ? 0 : (isLessBetter ? -1 : 1) * Math.log2(ratio?.value ?? 1),
   };
 }
 

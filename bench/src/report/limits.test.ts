@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
 import type { Comparison, RunRecord } from "../compare/run-record.ts";
 import { renderCsv } from "./csv.ts";
-import { renderHtml, renderText } from "./render.ts";
+import { renderFullMarkdown, renderHtml, renderText } from "./render.ts";
 import { REPORTS } from "./test-reports.ts";
 
 const explained = (run: RunRecord): RunRecord => ({
@@ -24,6 +24,21 @@ it.each(["compare", "replay", "advise"] as const)("%s names the limit of most ro
   expect(renderHtml(report)).toMatch(/engine: gets \d\/\d<\/td><td>90\+5<\/td><td>71 %/);
   expect(renderCsv(report)).toContain(",engine");
   expect(renderText(REPORTS[kind], undefined)).not.toContain("limited by");
+});
+
+it("explains the limits that a table has beside that table, in every format", () => {
+  const report = withLimits(REPORTS.compare);
+  const meaning = "means that the engine";
+  expect(renderText(report, undefined)).toContain(`Under "limited by", "engine" ${meaning}`);
+  expect(renderFullMarkdown(report)).toContain(meaning);
+  expect(renderHtml(report).replace(/<details>.*?<\/details>/gs, "")).toContain(meaning);
+  expect(renderText(report, undefined)).not.toContain('"generator" means');
+});
+
+it("gives no figure for disk/put if a round's store did not grow", () => {
+  const report = withLimits(REPORTS.compare);
+  const runs = report.runs.map((run) => (run.round > 0 ? run : { ...run, storeGrowthBytes: -1 }));
+  expect(renderText({ ...report, runs }, undefined)).toMatch(/disk\/put.*\n.*\n.* no clear growth/);
 });
 
 it("relates the disk to what was put, and plots the store with its compactions", () => {

@@ -4,7 +4,33 @@ import { formatLatency, formatPercent, shortName } from "./format.ts";
 import { type Summary, summariesOf } from "./summary.ts";
 import { tableLines, wrap } from "./terminal.ts";
 
-export const LIMITS_LEGEND =
+/** The limits, and then their details. `limitOf` has the rules. */
+const MEANINGS: Readonly<Record<string, string>> = {
+  engine: "the engine's gets or commits held the load back",
+  wal: "WAL syncs took half of the time, beyond the event loop's share",
+  "event-loop": "the member's event loop had almost no time to spare",
+  generator: "the bench's load generator had almost no time to spare, so the server may be faster",
+  none: "no single cause shows",
+  busy: "that thread mostly ran",
+  starved: "that thread mostly waited for a core",
+  late: "its timers were this late",
+  prefetches: "calls waited for records from the disk",
+  "kept up": "the server sustained the given rate",
+  stalls: "the server sustained the given rate, with a p99 above a second",
+  "too short": "the run was too short to tell",
+};
+
+/** Explains the words of the column "limited by" that these summaries have; "" without any. */
+export function limitsLegend(summaries: readonly Summary[]): string {
+  const runs = summaries.flatMap((summary) => limitingRun(summary) ?? []);
+  const words = runs.flatMap(({ limitedBy, limitDetail }) => [limitedBy, limitDetail]);
+  const meanings = Object.entries(MEANINGS).filter(([word]) => words.includes(word));
+  if (meanings.length === 0) return "";
+  return `Under "limited by", ${meanings.map(([word, text]) => `"${word}" means that ${text}`).join("; ")}.`;
+}
+
+/** Explains the other columns of the same table. */
+export const SHARES_LEGEND =
   "Percentages are shares of the run's time, and overlap. 40+55 means that a thread ran for 40 % " +
   "and waited for a core for 55 %. WAL syncs include their wait for the event loop. Lag is how " +
   "long the engine still committed after the last response. 3/5 means three of five rounds.";
@@ -44,7 +70,9 @@ export function limitsOnScreen(report: Comparison, width: number | undefined): s
   });
   if (rows.length === 0) return [];
   const table = tableLines([["", ...headsOf(COLUMNS)], ...rows], width);
-  return [[...table, wrap(LIMITS_LEGEND, { width }), ""].join("\n")];
+  const all = report.workloads.flatMap(({ name }) => summariesOf(report, name));
+  const legends = [limitsLegend(all), SHARES_LEGEND].map((text) => wrap(text, { width }));
+  return [[...table, ...legends, ""].join("\n")];
 }
 
 /** For the page: the terminal's lines, and further figures. Empty if no run has a limit. */

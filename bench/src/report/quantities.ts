@@ -13,8 +13,10 @@ export interface Quantity {
   readonly isShare?: true;
   /** Some machines can't measure it. Its row then says so, where others are left out. */
   readonly needsDisk?: true;
-  /** Whether the run has samples, but too few for this percentile. */
+  /** Whether the run has too few samples for this figure. No other round may then stand for it. */
   readonly isTooShort?: (run: RunRecord) => boolean;
+  /** What a table then says, if not "too few calls". */
+  readonly tooShortText?: string;
 }
 
 /** A function of the run, or the name of one of its further figures. */
@@ -40,7 +42,7 @@ function latency(name: keyof LatencySummary, samplesMin = 1): Quantity {
     ...microseconds(({ result: { latency } }) =>
       latency.count < samplesMin ? undefined : latency[name],
     ),
-    isTooShort: ({ result: { latency } }) => latency.count > 0 && latency.count < samplesMin,
+    isTooShort: ({ result: { latency } }) => latency.count < samplesMin,
   };
 }
 
@@ -73,9 +75,14 @@ export const PEAK_MEMORY = bytes((run) => run.anonymousPeakBytes || undefined);
 export const DISK = bytes((run) => run.diskBytes);
 export const STORE = bytes((run) => run.storeBytes);
 /** A faster server has taken more writes, so sizes compare only for each byte that was put. */
-export const GROWTH = times(({ storeGrowthBytes, putBytes }) =>
-  putBytes && storeGrowthBytes !== undefined ? Math.max(0, storeGrowthBytes) / putBytes : undefined,
-);
+export const GROWTH: Quantity = {
+  ...times(({ storeGrowthBytes = 0, putBytes }) =>
+    putBytes && storeGrowthBytes > 0 ? storeGrowthBytes / putBytes : undefined,
+  ),
+  // The engine has reclaimed more than was put, or its size does not show so few bytes.
+  isTooShort: ({ storeGrowthBytes = 0 }) => storeGrowthBytes <= 0,
+  tooShortText: "no clear growth",
+};
 export const WRITTEN = number((run) => run.writeAmplification);
 
 export const COLD = {

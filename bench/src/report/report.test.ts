@@ -298,6 +298,30 @@ describe("the report", () => {
     }
   });
 
+  it("does not sum up too few rounds as no clear difference", () => {
+    for (const kind of ["compare", "advise", "replay"] as const) {
+      const runs = REPORTS[kind].runs.map((run) => {
+        const factor = run.target === "kvorum lmdb" ? 1e4 ** (run.round - 1) : 1;
+        const ratePerSecond = factor * run.result.ratePerSecond;
+        return { ...run, result: { ...run.result, ratePerSecond } };
+      });
+      const text = renderText({ ...REPORTS[kind], runs }, 100).replace(/\s+/g, " ");
+      expect(text).toMatch(/too few rounds (to tell|for a comparison)/);
+      expect(text).not.toMatch(/no clear difference (in|to) /);
+    }
+  });
+
+  it("gives no p99 if the slowest round has too few calls for one", () => {
+    const runs = REPORTS.replay.runs.map((run) => {
+      const latency = { ...run.result.latency, count: run.round === 1 ? 80 : 174 };
+      return { ...run, result: { ...run.result, latency } };
+    });
+    const report = { ...REPORTS.replay, runs };
+    expect(medianOf(summarize(report, "replay", "etcd")!.runs, P99)).toBeNaN();
+    expect(renderText(report, 100)).toMatch(/^p99 of writes +too few calls/m);
+    expect(renderTable(report)).toContain("too few calls");
+  });
+
   it("says nothing of a run in which no call got a response", () => {
     const none = { ...result(0), latency: new LatencyHistogram().summary() };
     const silent = comparison([{ ...run("kvorum lmdb", 0, 0), result: none }]);

@@ -1,6 +1,7 @@
 import { type Comparison, isEmpty, type RunRecord } from "../compare/run-record.ts";
 import { median, spread } from "../statistics/median.ts";
 import { pairedRatio, type Ratio, type Samples } from "../statistics/paired-ratio.ts";
+import { TOO_FEW_CALLS } from "./format.ts";
 import { type Quantity, RATE } from "./quantities.ts";
 
 /** One workload on one target over all rounds: what every form of the report shows. */
@@ -64,23 +65,34 @@ export function failuresOf({ failures }: Comparison, workload: string, target: s
   return failures.filter((run) => run.workload === workload && run.target === target).length;
 }
 
-/** A measure of runs by round; runs that lack it are left out. */
-export function samplesOf(runs: readonly RunRecord[], of: Quantity["of"]): Samples {
+/**
+ * A measure of runs by round; runs that lack it are left out. It is empty if a round has too few
+ * calls for the measure: that is usually the slowest round, and the others would look too good.
+ */
+export function samplesOf(
+  runs: readonly RunRecord[],
+  { of, isTooShort }: Pick<Quantity, "of" | "isTooShort">,
+): Samples {
+  if (isTooShort !== undefined && runs.some(isTooShort)) return new Map();
   const all = runs.map((run) => [run.round, of(run) ?? Number.NaN] as const);
   return new Map(all.filter(([, value]) => Number.isFinite(value)));
 }
 
 /** NaN if no run measured it. */
-export function medianOf(runs: readonly RunRecord[], { of }: Quantity): number {
-  return median([...samplesOf(runs, of).values()]);
+export function medianOf(runs: readonly RunRecord[], quantity: Quantity): number {
+  return median([...samplesOf(runs, quantity).values()]);
 }
 
 /** A column of a table whose rows are summaries. */
 export type Column = readonly [head: string, cell: (summary: Summary) => string];
 
-/** The cell with a quantity's median. */
+/** The cell with a quantity's median, or with the reason why only some rounds have it. */
 export function shown(quantity: Quantity): Column[1] {
-  return ({ runs }) => quantity.format(medianOf(runs, quantity));
+  return ({ runs }) => {
+    const value = medianOf(runs, quantity);
+    const isWithheld = Number.isNaN(value) && samplesOf(runs, { of: quantity.of }).size > 0;
+    return isWithheld ? (quantity.tooShortText ?? TOO_FEW_CALLS) : quantity.format(value);
+  };
 }
 
 /** The cache hit ratio of each target that has one. */
@@ -96,7 +108,7 @@ function ratioToReference(
   const reference = comparison.targets.find(({ isReference }) => isReference)?.name;
   if (reference === undefined) return undefined;
   if (reference === target) return { value: 1, interval: undefined };
-  const rates = (name: string) => samplesOf(runsOf(comparison, workload, name), RATE.of);
+  const rates = (name: string) => samplesOf(runsOf(comparison, workload, name), RATE);
   return pairedRatio(rates(target), rates(reference));
 }
 
@@ -108,7 +120,9 @@ function errorsOf(runs: readonly RunRecord[]): number {
 
 function mergeFigures(runs: readonly RunRecord[]): Record<string, number> {
   const names = Object.keys(runs[0]!.result.figures);
-  return Object.fromEntries(
-    names.map((name) => [name, median(runs.map((run) => run.result.figures[name] ?? Number.NaN))]),
-  );
+  const ofAllRounds = (name: string): number => {
+    const values = runs.map((run) => run.result.figures[name] ?? Number.NaN);
+    return values.some(Number.isNaN) ? Number.NaN : median(values);
+  };
+  return Object.fromEntries(names.map((name) => [name, ofAllRounds(name)]));
 }

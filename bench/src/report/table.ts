@@ -11,7 +11,7 @@ import {
   UNCLEAR_LEGEND,
 } from "./format.ts";
 import { words } from "./html/words.ts";
-import { limitingRun } from "./limits.ts";
+import { limitingRun, limitsLegend } from "./limits.ts";
 import { markdownRows } from "./markdown.ts";
 import * as q from "./quantities.ts";
 import { type Column, failuresOf, type Summary, shown, summariesOf, summarize } from "./summary.ts";
@@ -34,7 +34,7 @@ const SCREEN_COLUMNS: readonly Column[] = [
   ["cached", (s) => formatPercent(s.figures.cacheHitRatio)],
 ];
 
-const GROWTH_LEGEND = "disk/put: the store's growth for each byte put";
+const GROWTH_LEGEND = "disk/put: the growth of the store's size in use, for each byte put";
 
 /** The comparison for a terminal: under each workload a row for each server, with its medians. */
 export function renderTable(report: Comparison, width?: number): string {
@@ -62,7 +62,10 @@ export function fullTable(report: Comparison): string {
     const summaries = summariesOf(report, name);
     return summaries.length === 0 ? [] : [`**${title}**`, markdownRows(allFigures(summaries))];
   });
-  return [ratioNote(report), ...tables].filter((text) => text !== "").join("\n\n");
+  const all = report.workloads.flatMap(({ name }) => summariesOf(report, name));
+  return [ratioNote(report), limitsLegend(all), ...tables]
+    .filter((text) => text !== "")
+    .join("\n\n");
 }
 
 const COLUMNS: readonly Column[] = [

@@ -9,8 +9,14 @@ export interface Ratio {
   readonly interval: { readonly low: number; readonly high: number } | undefined;
 }
 
-/** What a ratio allows one to say. "untested" means that it has no interval. */
-export type Verdict = "better" | "worse" | "unclear" | "untested";
+/**
+ * What a ratio allows one to say. "unclear" means that its interval includes 1, "undecided" that it
+ * is also too wide to rule out a large difference, and "untested" that it has no interval.
+ */
+export type Verdict = "better" | "worse" | "unclear" | "undecided" | "untested";
+
+/** An interval that includes 1 and whose ends are further apart than this factor tells nothing. */
+const INTERVAL_FACTOR_MAX = 10;
 
 /**
  * Added to each side of an interval. A few rounds can agree by chance, and a table has dozens of
@@ -93,6 +99,6 @@ export function verdictOf(
 ): Verdict {
   if (ratio?.interval === undefined) return "untested";
   const { low, high } = ratio.interval;
-  if (low <= 1 && high >= 1) return "unclear";
+  if (low <= 1 && high >= 1) return high > INTERVAL_FACTOR_MAX * low ? "undecided" : "unclear";
   return low > 1 === isLessBetter ? "worse" : "better";
 }

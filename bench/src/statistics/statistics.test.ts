@@ -29,7 +29,7 @@ it("knows which direction is better, also of a rate of 0", () => {
   expect(verdictOf(meanRatio([2, 2.1, 1.9]), { isLessBetter: true })).toBe("worse");
   expect(verdictOf(meanRatio([0.67, 1.3, 0.6]), MORE)).toBe("unclear");
   expect(verdictOf(meanRatio([0, 0.01, 0]), MORE)).toBe("worse");
-  expect(verdictOf(meanRatio([0, 1.2, 1]), MORE)).toBe("unclear");
+  expect(verdictOf(meanRatio([0, 1.2, 1]), MORE)).toBe("undecided");
 });
 
 it.each([2, 3, 7, 30])("covers the true ratio 19 times in 20 after %d rounds", (rounds) => {
@@ -38,7 +38,9 @@ it.each([2, 3, 7, 30])("covers the true ratio 19 times in 20 after %d rounds", (
   const verdicts = Array.from({ length: 2000 }, () =>
     verdictOf(meanRatio(Array.from({ length: rounds }, () => noise() / noise())), MORE),
   );
-  expect(verdicts.filter((verdict) => verdict === "unclear").length).toBeGreaterThan(1900);
+  expect(
+    verdicts.filter((verdict) => ["unclear", "undecided"].includes(verdict)).length,
+  ).toBeGreaterThan(1900);
 });
 
 it("gives Welch's interval for rounds that can't be paired", () => {

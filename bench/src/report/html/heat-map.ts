@@ -1,5 +1,5 @@
-import { escapeHtml, UNCLEAR_LEGEND } from "../format.ts";
-import type { HeatCell, HeatMap } from "../heat-maps.ts";
+import { escapeHtml } from "../format.ts";
+import { HEAT_LEGENDS, type HeatCell, type HeatMap } from "../heat-maps.ts";
 import { table, tableRow } from "./figure-table.ts";
 import type { Part } from "./parts.ts";
 import { figure } from "./series.ts";
@@ -12,7 +12,7 @@ const [HEAD_PX, COLUMN_PX] = [170, 85];
 
 const NOTE =
   "Blue is better than the reference and orange is worse; the colour is strongest at a factor " +
-  `of ${2 ** GAIN_MAX}. Under each ratio is the median itself; ${UNCLEAR_LEGEND}.`;
+  `of ${2 ** GAIN_MAX}. Under each ratio is the median itself; ${HEAT_LEGENDS.join("; ")}.`;
 
 /** A part with the maps of a sweep in two dimensions; none without one. */
 export function heatMapParts(maps: readonly HeatMap[]): Part[] {

@@ -1,6 +1,6 @@
 import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.ts";
 import { escapeHtml, formatFinding, formatRate } from "../format.ts";
-import { LIMITS_LEGEND, limitsTables } from "../limits.ts";
+import { limitsLegend, limitsTables, SHARES_LEGEND } from "../limits.ts";
 import * as q from "../quantities.ts";
 import { type Summary, shown, summariesOf } from "../summary.ts";
 import { allFigures } from "../table.ts";
@@ -60,8 +60,8 @@ function barText(summary: Summary): string {
 function limits(summaries: readonly Summary[]): string {
   const [lines, further] = limitsTables(summaries).map((rows) => plainTable(rows));
   if (lines === undefined) return "";
-  const legend = `<summary>Where the time went</summary><p>${escapeHtml(LIMITS_LEGEND)}</p>`;
-  return `${lines}<details>${legend}${further}</details>`;
+  const legend = `<p class="dim">${escapeHtml(`${limitsLegend(summaries)} ${SHARES_LEGEND}`)}</p>`;
+  return `${lines}${legend}<details><summary>Where the time went</summary>${further}</details>`;
 }
 
 function details(summaries: readonly Summary[]): string {
