@@ -222,6 +222,35 @@ groups:
           summary: "More than 5 % of the calls to {{ $labels.instance }} time out, or find it unavailable."
           description: See docs/operations/sizing.md#overload.
 
+      # The first four share one budget, which is 80 % full when four times as much is used as is free.
+      - alert: KvorumClientMemoryLow
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster, budget) (
+            sum without (budget) (
+              kvorum_memory_budget_used_bytes{budget=~"connections|calls|watchers|leases"}
+            ) > 4 * min without (budget) (
+              kvorum_memory_budget_bytes{budget=~"connections|calls|watchers|leases"}
+              - kvorum_memory_budget_used_bytes
+            )
+            or kvorum_memory_budget_used_bytes{budget="requests"} / kvorum_memory_budget_bytes > 0.85
+          )
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Connections, calls, watches and leases nearly fill their memory at {{ $labels.instance }}."
+          description: Its log names the largest-client. Stop that leak, or give the member more memory.
+
+      # A member keeps 150 descriptors for itself and its peers.
+      - alert: KvorumFileDescriptorsLow
+        expr: |
+          kvorum_cluster_info and ignoring (raft_cluster)
+          process_open_fds > 0.8 * (process_max_fds - 150)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Connections nearly use up the file descriptors of {{ $labels.instance }}."
+          description: Its log names the largest-client. Stop that leak, or raise ulimit -n.
+
       - alert: KvorumSlowDisk
         expr: |
           kvorum_cluster_info and ignoring (raft_cluster)

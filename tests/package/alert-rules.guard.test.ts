@@ -92,6 +92,25 @@ const CASES: readonly Case[] = [
     ],
   ),
   [
+    "KvorumClientMemoryLow",
+    ['kvorum_memory_budget_used_bytes{budget="leases"}', steady(45), steady(35)],
+    ['kvorum_memory_budget_bytes{budget="leases"}', steady(60), steady(60)],
+    ['kvorum_memory_budget_used_bytes{budget="calls"}', steady(40), steady(40)],
+    ['kvorum_memory_budget_bytes{budget="calls"}', steady(55), steady(65)],
+    ['kvorum_memory_budget_used_bytes{budget="value_cache"}', steady(100), steady(100)],
+    ['kvorum_memory_budget_bytes{budget="value_cache"}', steady(100), steady(100)],
+  ],
+  [
+    "KvorumClientMemoryLow",
+    ['kvorum_memory_budget_used_bytes{budget="requests"}', steady(87), briefly(87)],
+    ['kvorum_memory_budget_bytes{budget="requests"}', steady(100), steady(100)],
+  ],
+  [
+    "KvorumFileDescriptorsLow",
+    ["process_open_fds", steady(800), steady(600)],
+    ["process_max_fds", steady(1_024), steady(1_024)],
+  ],
+  [
     "KvorumSlowDisk",
     [syncs("0.256"), rising(50), rising(100)],
     [syncs("1.024"), rising(100), rising(100)],
