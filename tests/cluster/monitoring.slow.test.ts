@@ -1,10 +1,12 @@
 // Only sampled, since alert-rules.guard.test.ts tests the rules, and the backup here only feeds them.
 // The packaged rules and dashboard, in a real Prometheus that scrapes two clusters as one job.
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
 import { ctlAt } from "../support/on-call.ts";
+import { launchKvorum } from "../support/processes.ts";
 import {
   alertQueries,
   dashboardQueries,
@@ -17,8 +19,13 @@ import { maintenance } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 
 const PATIENT = { timeout: 90_000, interval: 500 };
-/** Its metric is absent until a repair, so only alert-rules.guard.test.ts has series for it. */
-const NEEDS_REPAIR = "KvorumStoreRepaired";
+/** These find nothing without a repair or an outage, even without their thresholds. */
+const NEED_TROUBLE = [
+  "KvorumStoreRepaired",
+  "KvorumPeerUnreachable",
+  "KvorumNotServing",
+  "KvorumClusterNotScraped",
+];
 
 async function start(engines: readonly string[], args: readonly string[]): Promise<TestCluster> {
   const cluster = await TestCluster.create({ programs: engines.map(kvorumOn) });
@@ -82,10 +89,11 @@ testUnless(whyNoPrometheus())(
     await ctl.json("member", "add", "late", "--learner", `--peer-urls=${peerUrl}`);
     await first.rpc.call(maintenance.alarm, { action: 1, memberID: await idOf(first), alarm: 1 });
     await expect.poll(() => alerts(), PATIENT).toEqual(["KvorumAlarm", "KvorumJoinUnfinished"]);
+    expect(await prometheus.query('ALERTS{alertname="KvorumAlarm"}')).toHaveLength(1);
 
     // Without its threshold, a rule returns all that its metrics, labels and joins find.
     const unconditional = alertQueries()
-      .filter(({ name }) => name !== NEEDS_REPAIR && name !== "KvorumPeerUnreachable")
+      .filter(({ name }) => !NEED_TROUBLE.includes(name))
       .map(({ name, expr }) => ({ name, expr: expr.replace(/ (>|<|==) [\d.]+/g, " != -1") }));
     await expect.poll(() => namesWithoutSeries(prometheus, unconditional), PATIENT).toEqual([]);
 
@@ -96,6 +104,43 @@ testUnless(whyNoPrometheus())(
         expect.arrayContaining(["KvorumMemberDown", "KvorumNoLeader", "KvorumPeerUnreachable"]),
       );
     await expect.poll(() => alerts(`raft_cluster!="${cluster}"`), PATIENT).toEqual([]);
+  },
+  400_000,
+);
+
+testUnless(whyNoPrometheus())(
+  "a member that waits to join raises an alert, and so does a cluster whose targets have gone",
+  async () => {
+    const [metrics, peer, absent] = [await reservePort(), await reservePort(), await reservePort()];
+    const url = (port: number) => `http://127.0.0.1:${port}`;
+    const args = [
+      `--listen-metrics-urls=${url(metrics)}`,
+      `--listen-peer-urls=${url(peer)}`,
+      `--initial-advertise-peer-urls=${url(peer)}`,
+      `--join=${url(peer)},${url(absent)}`,
+    ];
+    const [waiting, cluster] = await Promise.all([
+      launchKvorum("lmdb", { args }),
+      start(["lmdb"], []),
+    ]);
+    onTestFinished(() => waiting.stop("SIGKILL"));
+    const file = join(scratchDirectory("targets"), "targets.json");
+    const discover = (...targets: string[]) => writeFileSync(file, JSON.stringify([{ targets }]));
+    discover(cluster.at(0).endpoint);
+    const prometheus = await startPrometheus({
+      job_name: "anything",
+      file_sd_configs: [{ files: [file] }],
+    });
+    onTestFinished(() => prometheus.stop());
+    const alerts = async () =>
+      (await prometheus.query("ALERTS")).map(({ metric }) => metric.alertname).sort();
+    await expect.poll(() => prometheus.query("kvorum_serving == 1"), PATIENT).toHaveLength(1);
+    await expect.poll(alerts, PATIENT).toEqual([]);
+
+    discover(cluster.at(0).endpoint, `127.0.0.1:${metrics}`);
+    await expect.poll(alerts, PATIENT).toEqual(["KvorumNotServing"]);
+    discover();
+    await expect.poll(alerts, PATIENT).toEqual(["KvorumClusterNotScraped"]);
   },
   400_000,
 );
