@@ -99,6 +99,53 @@ inBrowser("a delete of a user says that it is under way", async () => {
   await button("Working …").waitFor({ state: "detached" });
 });
 
+inBrowser.each(["slow", "quick"])(
+  "a double click adds a user once, if that is %s",
+  async (name) => {
+    await newTab();
+    await cluster.open(page, "/users");
+    await page.getByLabel("New user").fill(name);
+    await page.getByRole("textbox", { name: "Password" }).fill("secret");
+    await page.evaluate('addEventListener("invalid", () => { window.wasInvalid = true; }, true)');
+    const urls: string[] = [];
+    page.on("request", (request) => urls.push(request.url()));
+    const release = await hold("auth/user/add");
+    const added = page.getByText(name, { exact: true });
+    await button("Add user").click();
+    if (name === "quick") release();
+    if (name === "quick") await added.waitFor();
+    await button("Add user").hover();
+    await page.mouse.down({ clickCount: 2 });
+    await page.mouse.up({ clickCount: 2 });
+    if (name === "slow") await page.getByLabel("New user").press("Enter");
+    release();
+    await added.waitFor();
+    const calls = urls.filter((url) => url.endsWith("user/add")).length;
+    expect([calls, await page.evaluate("window.wasInvalid")]).toEqual([1, undefined]);
+  },
+);
+
+inBrowser("the list keeps its place during a visit to another screen", async () => {
+  for (let i = 100; i < 160; i++) await put(cluster, `place-${i}`, "");
+  await newTab();
+  await cluster.open(page, "/keys");
+  await row("place-155").click();
+  await nextFrame();
+  const scrollTop = () => page.evaluate('document.querySelector(".tree").scrollTop');
+  const before = await scrollTop();
+  expect(before).toBeGreaterThan(0);
+  for (const name of ["Leases", "Keys"]) {
+    await page.getByRole("link", { name, exact: true }).click();
+    await expect.poll(() => page.title()).toContain(name);
+  }
+  await page.locator('.tree[aria-busy="false"]').waitFor();
+  expect([await scrollTop(), await row("place-155").getAttribute("tabindex")]).toEqual([
+    before,
+    "0",
+  ]);
+  await cluster.call("kv/deleterange", { key: base64("place-"), range_end: base64("place.") });
+});
+
 inBrowser("bringing back a version asks before it replaces a changed draft", async () => {
   await openAt("brought");
   const { header } = await cluster.call<{ header: { revision: string } }>("maintenance/status", {});

@@ -1,3 +1,4 @@
+import { reservePort } from "@kvorum/base/testing";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
@@ -52,6 +53,7 @@ inBrowser.each(["history", "deleted", "revision"])(
     await (key === "deleted" ? remove(key) : put(cluster, key, "second"));
     await cluster.open(page, `/keys/${key}`);
     if (key === "history") await page.getByText("History", { exact: true }).click();
+    if (key === "revision") await button("Edit").waitFor();
     if (key === "revision") await page.getByLabel("Revision").fill(revision);
     await button("Bring back …").waitFor();
     await put(cluster, key, "unseen");
@@ -64,6 +66,63 @@ inBrowser.each(["history", "deleted", "revision"])(
     ]);
   },
 );
+
+inBrowser("a version of a key that was opened in the past shows what it replaces", async () => {
+  await put(cluster, "past", "first");
+  const revision = await revisionNow();
+  await put(cluster, "past", "second");
+  await cluster.open(page, "/keys");
+  await page.getByLabel("Revision").fill(revision);
+  await page.getByRole("treeitem", { name: "past", exact: true }).click();
+  await button("Bring back …").click();
+  await expect.poll(textOf(".removed")).toContain("second");
+  await button("Save").click();
+  await expect.poll(pane).toContain("Saved.");
+  expect(await textAt(cluster, "past")).toBe("first");
+});
+
+inBrowser("a leap of the revision has the list read again, and its field holds it", async () => {
+  await openAt("restored-away", "value");
+  const row = page.getByRole("treeitem", { name: "restored-away" });
+  await Promise.all([row.waitFor(), page.locator(".revision").waitFor()]);
+  await remove("restored-away");
+  const revision = 3_226_774_731_401;
+  await page.route("**/summary", (route) =>
+    route.fulfill({ json: { hasLeader: true, revision, alarms: [] } }),
+  );
+  await page.getByText("as it does in a restore").waitFor();
+  await row.waitFor({ state: "detached" });
+  await expect.poll(pane).toContain("There is no such key");
+  const field = page.getByLabel("Revision");
+  await field.fill(`${revision}`);
+  expect(await field.evaluate((input) => input.scrollWidth - input.clientWidth)).toBe(0);
+});
+
+inBrowser.each([
+  [true, null, "Lag unknown. Uploaded by"],
+  [false, 0, "during a change of the leader"],
+])(
+  "a backup with active=%s and the lag %s is not shown as good",
+  async (isActive, lagSeconds, text) => {
+    await page.route("**/members", async (route) => {
+      const json = await (await route.fetch()).json();
+      json.members[0].backup = { isActive, lagSeconds, revision: null, lastError: null };
+      await route.fulfill({ json });
+    });
+    await cluster.open(page, "/cluster");
+    await expect.poll(textOf(".backup .bad")).toContain(text);
+    await page.unrouteAll({ behavior: "wait" });
+  },
+);
+
+inBrowser("a learner that has yet to serve is not said to be down", async () => {
+  const learner = { peerURLs: [`http://127.0.0.1:${await reservePort()}`], isLearner: true };
+  const { member } = await cluster.call<{ member: { ID: string } }>("cluster/member/add", learner);
+  onTestFinished(async () => void (await cluster.call("cluster/member/remove", { ID: member.ID })));
+  await cluster.open(page, "/cluster");
+  await expect.poll(textOf(".members")).toContain("Not serving yet");
+  expect(await textOf(".members")()).not.toContain("Does not answer");
+});
 
 inBrowser(
   "a key comes back with its lease, or with a warning that the lease has ended",

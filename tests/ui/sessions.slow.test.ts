@@ -187,7 +187,9 @@ describe("the next user of a tab", () => {
     await page.getByText("secret-draft").waitFor();
 
     await cluster.expireRoot();
-    await page.getByRole("dialog").getByRole("button", { name: "Cancel" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Cancel" }).dblclick();
+    await page.getByText("The session has expired").waitFor();
+    await button(page, "Really discard unsaved changes").press("Enter");
     await page.getByText("This cluster requires authentication").waitFor();
     expect(await contentOf(page)).not.toContain("secret");
   });

@@ -193,7 +193,7 @@ const SUMMARY_EVERY_MS = 3_000;
 
 /** The cluster's revision and alarms. The result's age tells every view if the cluster responds. */
 function useSummary(): Result<SummaryResponse> {
-  const { gateway, place } = useShell();
+  const { gateway, place, keys } = useShell();
   const ask = useCallback(
     (signal: AbortSignal) =>
       gateway.host<SummaryResponse>("summary", { signal, isPolling: true, neverPrompts: true }),
@@ -203,5 +203,9 @@ function useSummary(): Result<SummaryResponse> {
   const isAtCluster = place.value.screen === "cluster";
   // Ask again on leaving the Cluster screen, where alarms are disarmed.
   useEffect(() => (isAtCluster ? () => void askAgain() : undefined), [isAtCluster, askAgain]);
+  const revision = result.value.value?.revision;
+  useEffect(() => {
+    if (revision !== undefined) keys.noteRevision(revision);
+  }, [keys, revision]);
   return result.value;
 }

@@ -4,6 +4,7 @@ import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.ts";
 import { nameText } from "../api/key-text.ts";
 import { restoreFocus } from "../browser/focus.ts";
+import { ConfirmButton } from "../parts/confirm-button.tsx";
 import { Failure } from "../parts/failure.tsx";
 import { useShell } from "../shell.ts";
 
@@ -69,9 +70,17 @@ export function SignIn() {
           <button type="submit" class="main" aria-disabled={isBusy.value}>
             {isBusy.value ? "Signing in …" : "Sign in"}
           </button>
-          <button type="button" onClick={() => session.giveUp()}>
-            Cancel
-          </button>
+          {session.isLocked && shell.hasUnfinishedWork ? (
+            <ConfirmButton
+              label="Cancel"
+              question="Really discard unsaved changes"
+              onConfirm={() => session.giveUp()}
+            />
+          ) : (
+            <button type="button" onClick={() => session.giveUp()}>
+              Cancel
+            </button>
+          )}
         </p>
       </form>
     </dialog>

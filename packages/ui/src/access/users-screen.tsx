@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { useCallback } from "preact/hooks";
+import { useCallback, useRef } from "preact/hooks";
 import { type CallError, callErrorOf } from "../api/call-error.ts";
 import { ConfirmButton } from "../parts/confirm-button.tsx";
 import { Failure } from "../parts/failure.tsx";
@@ -23,16 +23,22 @@ export function UsersScreen() {
   );
   const [result, askAgain] = useResponse(ask);
   const refusal = useSignal<CallError | undefined>(undefined);
+  /** The changes that the screen doesn't show yet. The cluster would refuse a repeated one. */
+  const pending = useRef(new Set<string>()).current;
   const change: Change = async (path, request) => {
+    const id = JSON.stringify([path, request]);
+    if (pending.has(id)) return false;
+    pending.add(id);
     refusal.value = undefined;
     try {
       await access.change(path, request);
       return true;
     } catch (error) {
       refusal.value = callErrorOf(error);
+      pending.delete(id);
       return false;
     } finally {
-      void askAgain();
+      void askAgain().then(() => pending.delete(id));
     }
   };
   const { value: directory, error, isLoading } = result.value;

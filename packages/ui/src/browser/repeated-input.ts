@@ -8,9 +8,10 @@ const SLIP_PIXELS = 8;
  * on Save would otherwise confirm whichever question has taken that button's place.
  *
  * An input is a repetition if it is the same key again, or a click at the same spot. It may press
- * the same button again. It presses any other only after a pause, which counts from the previous
- * input and from the moment at which that button appeared. Likewise, Enter or Space types into a
- * field that its previous press has led to only after a pause.
+ * the same button again, but a double click submits a form only once. It presses any other button
+ * only after a pause, which counts from the previous input and from the moment at which that button
+ * appeared. Likewise, Enter or Space types into a field that its previous press has led to only
+ * after a pause.
  */
 export function ignoreRepeatedInput(window: Window): void {
   const shownAtMs = trackChanges(window.document.body);
@@ -51,7 +52,8 @@ export function ignoreRepeatedInput(window: Window): void {
     const question = (button.closest("[role=alertdialog]") ?? button).textContent;
     const isOther = button !== pressed?.button || question !== pressed.question;
     const pauseMs = input.atMs - Math.max(repeatedAtMs ?? 0, shownAtMs(button));
-    if (repeatedAtMs !== undefined && isOther && pauseMs < NOTICE_MS) {
+    const isSubmittedTwice = !isOther && detail > 1 && button.type === "submit";
+    if (isSubmittedTwice || (repeatedAtMs !== undefined && isOther && pauseMs < NOTICE_MS)) {
       event.preventDefault();
       event.stopPropagation();
     } else {

@@ -38,7 +38,9 @@ export function MemberCard(props: MemberCardProps) {
       </header>
       <p class={`health ${health.level}`}>
         {health.text}
-        {problem === null || isOld ? null : <span class="quiet"> {problem}</span>}
+        {problem === null || isOld || health === JOINING ? null : (
+          <span class="quiet"> {problem}</span>
+        )}
       </p>
       <dl>
         <Fact name="ID" text={idText(member.id)} />
@@ -153,11 +155,17 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
 }
 
 const UNKNOWN_HEALTH = { level: "limited", text: "Health unknown" };
+const JOINING = {
+  level: "limited",
+  text: "Not serving yet, as is normal while it joins. If this lasts, read its log.",
+};
 
 function healthOf(member: MemberReport, alarms: readonly RaisedAlarm[]) {
   const { id, isHealthy, status, integrity } = member;
   if (integrity?.repairing) return { level: "limited", text: "Repairing its store:" };
   if (isClosed(member)) return UNKNOWN_HEALTH;
+  if (isJoining(member)) return JOINING;
+  if (member.clientUrls.length === 0) return UNKNOWN_HEALTH;
   if (status === null) return { level: "bad", text: "Does not answer: see whether it runs." };
   if (!isHealthy) return { level: "bad", text: "Not healthy" };
   if (integrity?.corruption) return { level: "bad", text: "Corrupt, but still serving:" };
@@ -167,6 +175,11 @@ function healthOf(member: MemberReport, alarms: readonly RaisedAlarm[]) {
   if (other !== undefined)
     return { level: "limited", text: `Limited by another member's ${other}` };
   return { level: "good", text: "Healthy" };
+}
+
+/** A learner serves no client until it has caught up, so its silence proves nothing. */
+function isJoining({ isLearner, status }: MemberReport): boolean {
+  return isLearner && status === null;
 }
 
 /** The member runs, but the console's host won't talk to it, or it has forgotten the sign-in. */

@@ -3,6 +3,7 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import { Failure } from "../parts/failure.tsx";
 import { idText, parseInteger } from "../parts/number-text.ts";
 import { IntegerField, TextField } from "../parts/text-field.tsx";
+import { Difference } from "../values/difference.tsx";
 import { Editor } from "../values/editor.tsx";
 import { jsonPieces } from "../values/json-pieces.ts";
 import { formsOf } from "../values/value-format.ts";
@@ -70,6 +71,12 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
           text.value = changed;
         }}
       />
+      {seen === undefined || !draft.showsReplaced.value ? null : (
+        <>
+          <h2>From the present value to yours</h2>
+          <Difference before={seen.value} after={draft.value ?? ""} />
+        </>
+      )}
       <LeaseNote draft={draft} />
       {problem.value === undefined ? null : <p class="warning">{problem}</p>}
       {error.value === undefined ? null : <Failure error={error.value} />}

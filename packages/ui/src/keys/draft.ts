@@ -33,6 +33,8 @@ export class Draft {
   readonly conflict = signal<KeyValue | "deleted" | undefined>(undefined);
   /** The lease of the version that is brought back, or of the key before it was deleted. */
   readonly formerLease = signal<FormerLease | undefined>(undefined);
+  /** The user has not yet seen the version that the draft replaces, so the form shows it. */
+  readonly showsReplaced = signal(false);
   readonly #seen = signal<KeyValue | undefined>(undefined);
   readonly #writes: GuardedWrites;
   readonly #firstName: string;

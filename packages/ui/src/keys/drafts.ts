@@ -39,10 +39,15 @@ export class Drafts {
   /** Starts a draft of an old version. @param seen what it is to replace; undefined: no key */
   bringBack(
     old: KeyValue,
-    { seen, lease }: { seen: KeyValue | undefined; lease: FormerLease | undefined },
+    {
+      seen,
+      lease,
+      isUnseen,
+    }: { seen: KeyValue | undefined; lease: FormerLease | undefined; isUnseen: boolean },
   ): void {
     const draft = new Draft(this.#writes, seen ?? old.key, old.value);
     draft.formerLease.value = lease;
+    draft.showsReplaced.value = isUnseen;
     this.#add(draft);
   }
 

@@ -21,6 +21,7 @@ import type { Draft } from "./draft.ts";
 import { DraftForm } from "./draft-form.tsx";
 import { keepFocusInPane } from "./keep-focus-in-pane.ts";
 import { KeyFacts } from "./key-facts.tsx";
+import type { Seen } from "./keys-state.ts";
 import { useDismissal } from "./use-dismissal.ts";
 
 /** One key: its value, metadata and versions. */
@@ -111,11 +112,11 @@ function useKey(
   return [result.value, () => void askAgain()];
 }
 
-/** The version that was last on show as the newest; if none was, the one that is on show. */
+/** The version that was last on show as the newest. */
 function useSeen(kv: KeyValue | undefined, { isShownAsNewest }: { isShownAsNewest: boolean }) {
-  const newest = useRef<{ readonly kv: KeyValue | undefined } | undefined>(undefined);
-  if (isShownAsNewest) newest.current = { kv };
-  return newest.current === undefined ? kv : newest.current.kv;
+  const newest = useRef<Seen>("nothing");
+  if (isShownAsNewest) newest.current = kv;
+  return newest.current;
 }
 
 function PaneHeader({ name, onClose }: { readonly name: Bytes; readonly onClose: () => void }) {
@@ -135,7 +136,7 @@ function PaneHeader({ name, onClose }: { readonly name: Bytes; readonly onClose:
 }
 
 /** A key that does not exist, with its versions if it was deleted. */
-function Missing(props: { name: Bytes; revision: number; seen: KeyValue | undefined }) {
+function Missing(props: { name: Bytes; revision: number; seen: Seen }) {
   const { drafts } = useShell().keys;
   const [bringBack, outcome] = useBringBack(props.seen);
   return (
@@ -158,7 +159,7 @@ function Missing(props: { name: Bytes; revision: number; seen: KeyValue | undefi
 }
 
 /** Begins to restore a version. Also returns the error or question that this may lead to. */
-function useBringBack(seen: KeyValue | undefined): [(old: KeyValue) => void, ComponentChild] {
+function useBringBack(seen: Seen): [(old: KeyValue) => void, ComponentChild] {
   const { keys } = useShell();
   const failure = useSignal<CallError | undefined>(undefined);
   const question = useSignal<{ old: KeyValue; draft: Draft } | undefined>(undefined);
@@ -191,7 +192,7 @@ function useBringBack(seen: KeyValue | undefined): [(old: KeyValue) => void, Com
 interface KeyBodyProps {
   readonly kv: KeyValue;
   readonly isNewest: boolean;
-  readonly seen: KeyValue | undefined;
+  readonly seen: Seen;
   /** The user has switched between the value and the versions. */
   readonly onView: () => void;
   readonly onDeleted: () => void;

@@ -1,6 +1,7 @@
-import { useEffect, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import type { Bytes } from "../api/bytes.ts";
 import { isFocusLost } from "../browser/focus.ts";
+import { integerText } from "../parts/number-text.ts";
 import { ReadAt } from "../parts/read-at.tsx";
 import { fragmentOfPlace } from "../place.ts";
 import { SearchResults } from "../search/search-results.tsx";
@@ -41,6 +42,13 @@ export function KeysScreen() {
   };
   const hasPane = chosen !== undefined || keys.drafts.isCreating.value;
   const side = useRef<HTMLElement>(null);
+  useLayoutEffect(() => {
+    side.current?.querySelector(".tree, .results")?.scrollTo({ top: keys.listPlace.scrollTop });
+  }, [keys]);
+  const noteScroll = (event: Event) => {
+    const list = event.target as Element;
+    if (list.matches(".tree, .results")) keys.listPlace.scrollTop = list.scrollTop;
+  };
   const hadPane = useRef(hasPane);
   useEffect(() => {
     // In a narrow window the list takes the place of the pane, and of what had the focus.
@@ -51,7 +59,7 @@ export function KeysScreen() {
   }, [hasPane]);
   return (
     <div class={hasPane ? "split has-choice" : "split"}>
-      <section class="side" aria-label="Tree of keys" ref={side}>
+      <section class="side" aria-label="Tree of keys" ref={side} onScrollCapture={noteScroll}>
         <TreeBar keys={keys} search={search} onCreate={() => keys.createBeside(chosen)} />
         <KeyList chosen={chosen} onChoose={choose} />
       </section>
@@ -88,6 +96,7 @@ function KeyList({ chosen, onChoose }: PaneProps) {
     );
   }
   const search = keys.partSearch.value;
+  const leap = keys.leap.value;
   return (
     <>
       {search !== undefined ? (
@@ -105,6 +114,12 @@ function KeyList({ chosen, onChoose }: PaneProps) {
         />
       )}
       <div class="quiet legend">
+        {leap === undefined ? null : (
+          <p class="warning" role="status">
+            The revision went from {integerText(leap.from)} to {integerText(leap.to)}, as it does in
+            a restore, so the keys were read again.
+          </p>
+        )}
         <ReadAt readAtMs={keys.readAtMs.value} isOld={false} />
         {search === undefined && rows.some((row) => usageOf(row, sizes) !== undefined) ? (
           <p>Sizes include each key's name and metadata.</p>

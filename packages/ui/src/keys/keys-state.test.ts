@@ -11,6 +11,7 @@ type Allowed = string | KeyRange;
 
 /** The screen of a user who may read `user.prefixes`; undefined: all keys. */
 function screenOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["a1", "b1", "c1"]) {
+  const clock = new SimulatedClock();
   const allowed = () =>
     user.prefixes?.map((one) =>
       typeof one === "string" ? { start: one, end: prefixEnd(one) } : one,
@@ -32,7 +33,7 @@ function screenOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["
     };
   };
   const state = new KeysState({
-    clock: new SimulatedClock(),
+    clock,
     store: { keys } as unknown as Store,
     writes: {} as GuardedWrites,
     diagnostics: {} as Diagnostics,
@@ -40,7 +41,7 @@ function screenOf(user: { prefixes: readonly Allowed[] | undefined }, names = ["
     readable: async () => allowed(),
   });
   const rows = () => state.tree.value.rows.value.map((row) => ("key" in row ? row.key : row.kind));
-  return { state, rows };
+  return { state, rows, clock };
 }
 
 test("a refresh follows the user's permissions, in the tree and in the search", async () => {
@@ -73,6 +74,19 @@ test.each(["5x", "-1", "99999999999999999999"])("nothing is read at revision %s"
   await state.searchAnywhere();
   expect(tree.value).toBe(before);
   expect(state.partSearch.value).toBeUndefined();
+});
+
+test.each([
+  ["a restore that keeps the revisions", 3_000, -1, true],
+  ["a restore's jump", 3_000, 300_000, true],
+  ["writes", 3_000, 90_000, false],
+  ["an hour of writes behind a hidden tab", 3_600_000, 1e8, false],
+])("the revision's change by %s is told apart", (_, elapsedMs, change, isLeap) => {
+  const { state, clock } = screenOf({ prefixes: undefined });
+  state.noteRevision(4e12);
+  clock.advance(elapsedMs);
+  state.noteRevision(4e12 + change);
+  expect([state.leap.value !== undefined, state.refreshes.value]).toEqual([isLeap, Number(isLeap)]);
 });
 
 const numbered = (prefix: string, count: number) =>

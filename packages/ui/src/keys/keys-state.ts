@@ -16,6 +16,9 @@ import { KeyTree, type TreeOptions } from "./key-tree.ts";
 import { commonLength, rangesWithin } from "./level-scan.ts";
 
 const TYPING_PAUSE_MS = 150;
+/** Half the rate of the clock from which a restore takes its revision. Writes are slower. */
+const LEAP_REVISIONS_PER_MS = 50;
+const LEAP_REVISIONS_MIN = 100_000;
 const ALL_KEYS: KeyRange = { start: "\0", end: NO_END };
 
 export interface KeysStateOptions {
@@ -28,9 +31,12 @@ export interface KeysStateOptions {
   readonly readable: () => Promise<readonly KeyRange[] | undefined>;
 }
 
+/** A version of a key; undefined: there was no such key; "nothing": the user has not looked. */
+export type Seen = KeyValue | undefined | "nothing";
+
 export interface BringBackOptions {
   /** The version that the user has last seen as the newest, and saving replaces no other. */
-  readonly seen: KeyValue | undefined;
+  readonly seen: Seen;
   /** A draft that the user has agreed to lose. */
   readonly givenUp?: Draft | undefined;
 }
@@ -58,11 +64,16 @@ export class KeysState {
   readonly readAtMs = signal<number | undefined>(undefined);
   /** Counts the user's requests to read the open key and its versions again. */
   readonly refreshes = signal(0);
+  /** The cluster's revision before and after its last leap, until the user's next refresh. */
+  readonly leap = signal<{ readonly from: number; readonly to: number } | undefined>(undefined);
+  /** Where the user has left the list. */
+  readonly listPlace = { scrollTop: 0, rowId: "" };
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #readable: KeysStateOptions["readable"];
   readonly #hasLease: KeysStateOptions["hasLease"];
   readonly #changes = signal<ReadonlyMap<Bytes, number>>(new Map());
+  #polled: { readonly revision: number; readonly atMs: number } | undefined;
   #typing: Timer | undefined;
   /** The tree that is read at the moment, or was last. */
   #coming: KeyTree | undefined;
@@ -100,9 +111,11 @@ export class KeysState {
   async bringBack(old: KeyValue, { seen, givenUp }: BringBackOptions): Promise<Draft | undefined> {
     const id = old.lease;
     const lease = id === "0" ? undefined : { id, hasEnded: !(await this.#hasLease(id)) };
+    const isUnseen = seen === "nothing";
+    const newest = isUnseen ? await this.#store.get(old.key, 0) : seen;
     const draft = this.drafts.of(old.key);
     if (draft !== givenUp && draft?.isChanged.peek()) return draft;
-    this.drafts.bringBack(old, { seen, lease });
+    this.drafts.bringBack(old, { seen: newest, lease, isUnseen });
     if (this.atRevision.peek() !== 0) {
       this.revision.value = "";
       void this.refreshList();
@@ -116,8 +129,20 @@ export class KeysState {
     void this.refreshList();
   }
 
+  /** Reads everything anew if the polled revision has fallen or leapt, as it does in a restore. */
+  noteRevision(to: number): void {
+    const nowMs = this.#clock.wallMs();
+    const { revision: from = to, atMs = nowMs } = this.#polled ?? {};
+    this.#polled = { revision: to, atMs: nowMs };
+    const writtenMax = Math.max(LEAP_REVISIONS_MIN, (nowMs - atMs) * LEAP_REVISIONS_PER_MS);
+    if (to >= from && to <= from + writtenMax) return;
+    void this.refresh();
+    this.leap.value = { from, to };
+  }
+
   /** Reads anew all that the screen shows. */
   refresh(): Promise<void> {
+    this.leap.value = undefined;
     this.refreshes.value++;
     return this.refreshList();
   }

@@ -27,8 +27,9 @@ export function TreeView(props: TreeViewProps) {
   const { tree, isBusy, sizes, chosen, onChoose } = props;
   const rows = tree.rows.value;
   const list = useRef<HTMLDivElement>(null);
+  const { listPlace } = useShell().keys;
   /** The row that Tab focuses. If it is removed, the row that takes its place becomes active. */
-  const active = useSignal<ActiveLine>({ id: `k${chosen ?? ""}`, at: 0 });
+  const active = useSignal<ActiveLine>({ id: chosen ? `k${chosen}` : listPlace.rowId, at: 0 });
   const hasFocus = useRef(false);
   const activeAt = placeOf(active.value, rows);
 
@@ -42,6 +43,7 @@ export function TreeView(props: TreeViewProps) {
 
   const moveTo = (row: Row, at: number) => {
     active.value = { id: row.id, at };
+    listPlace.rowId = row.id;
     props.onFolder(row.kind === "folder" ? row.prefix : row.folder);
   };
   const act = (row: Row) => {
