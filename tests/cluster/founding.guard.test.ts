@@ -2,8 +2,9 @@ import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { archiveWatchLimits } from "../../packages/server/src/operations/backup/limits.ts";
+import { joinTiming } from "../../packages/server/src/replication/membership/join/waiting.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 
 /**
@@ -94,6 +95,18 @@ test("a member that has no disk at all keeps its keys in its backup", async () =
     expect((await member.client.kv.get("key", { prefix: true })).count).toBe(count);
     await member.client.kv.put(`key${count}`, "value");
   }
+});
+
+test("a program without a log is warned of a long wait", async () => {
+  const { reminderMs } = joinTiming;
+  Object.assign(joinTiming, { reminderMs: 0 });
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => void Object.assign(joinTiming, { reminderMs }));
+  onTestFinished(() => warn.mockRestore());
+  const cluster = await EmbeddedCluster.reserve(1);
+  const flags = { ...newBackup().flags, ...RESTORING };
+  void cluster.start(0, { flags, onLogLine: undefined as never });
+  await expect.poll(() => warn.mock.calls.join()).toMatch(/waiting to join.*is "existing"/);
 });
 
 test("a static cluster of several members refuses the flag", async () => {

@@ -1,7 +1,8 @@
 import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
-import { mapStacks, nodeClock, useIoThreads } from "@kvorum/base/node";
+import { mapStacks, nodeClock, useIoThreads, warnOfMisuse } from "@kvorum/base/node";
+import { SEARCH_WAITS } from "./boot/join/cluster-search.ts";
 import type { EngineObjects } from "./process/serve/choose-engine.ts";
 import { type EmbeddedServer, embeddedServerOf } from "./process/serve/embedded-server.ts";
 import { REMOVED } from "./process/serve/start-member.ts";
@@ -24,7 +25,8 @@ export { StartError } from "./shared/start-error.ts";
 export interface EmbedOptions extends ProgramOptions {
   /**
    * Receives each log line: a JSON object followed by a newline. If the callback throws, the first
-   * error is emitted as a process warning. Default: nothing is logged.
+   * error is emitted as a process warning. Default: nothing is logged, but a start that waits for
+   * long to join or found a cluster emits a process warning with the reason.
    */
   readonly onLogLine?: (line: string) => void;
   /**
@@ -72,7 +74,7 @@ export async function startEmbedded(
   const logger = createLogger({
     config: config.logging,
     clock: nodeClock,
-    sink: { write: logWriter(onLogLine), close: () => {} },
+    sink: { write: logWriter(onLogLine ?? warnOfWait), close: () => {} },
   });
   /** A fault that fails the start is thrown by the start, and not a second time. */
   const throwOnceStarted = (error: unknown) =>
@@ -155,16 +157,23 @@ function isEngineObject(value: unknown): value is object {
  * Catches the callback's errors. They would interrupt a start or a stop, and leave a member that
  * can't be stopped.
  */
-function logWriter(onLogLine: EmbedOptions["onLogLine"]): (line: string) => void {
+function logWriter(onLogLine: (line: string) => void): (line: string) => void {
   let hasThrown = false;
   return (line) => {
     try {
-      onLogLine?.(line);
+      onLogLine(line);
     } catch (error) {
       if (!hasThrown) process.emitWarning(`Kvorum's onLogLine threw: ${messageOf(error)}`);
       hasThrown = true;
     }
   };
+}
+
+/** Without a log, nothing else would tell why the start does not resolve. */
+function warnOfWait(line: string): void {
+  if (!line.includes(SEARCH_WAITS)) return;
+  const { level, reason } = JSON.parse(line) as Record<string, unknown>;
+  if (level === "warn") warnOfMisuse(`the member is ${SEARCH_WAITS}: ${reason}`);
 }
 
 function throwUncaught(error: unknown): void {

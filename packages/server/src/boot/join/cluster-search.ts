@@ -32,6 +32,8 @@ type Step =
   | { readonly kind: "join"; readonly admission: joinpb.Admission };
 type Running = joinpb.Running & Pick<Sighting, "url" | "address">;
 
+export const SEARCH_WAITS = "waiting to join or found a cluster";
+
 const STATE_EXISTING =
   '--initial-cluster-state is "existing". Start a member that has data, or mount the volume of its ' +
   "data or its backup; or, to found an empty cluster, remove that flag";
@@ -78,7 +80,7 @@ export class ClusterSearch {
     const { fs, clock, signal, joinUrls, onEmpty } = this.#options;
     const { dataDir, directory } = this.#parts;
     this.staysLearner = (await readJoinNote({ fs, dataDir }))?.staysLearner ?? false;
-    const log = new WaitLog(this.#options, "waiting to join or found a cluster");
+    const log = new WaitLog(this.#options, SEARCH_WAITS);
     onEmpty?.(this.#joiner);
     for (;;) {
       const step = await (joinUrls ? this.#tryListed(joinUrls) : this.#tryAlone());
