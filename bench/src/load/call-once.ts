@@ -3,7 +3,7 @@ import type { Call } from "../wire/call.ts";
 import { GrpcStatus } from "../wire/call.ts";
 import type { ClientConnection } from "../wire/connection.ts";
 
-/** One unary call outside the measured path. @throws BenchError "CHECK" on any status but OK */
+/** One unary call, whose response is copied. @throws BenchError "CHECK" on any status but OK */
 export function callOnce(
   connection: ClientConnection,
   path: string,
@@ -31,6 +31,6 @@ export function callOnce(
       },
     };
     connection.start(call);
-    connection.flush();
+    connection.flushSoon();
   });
 }

@@ -31,7 +31,8 @@ export function runInKeyOrder(
   const ready: Admitted[] = [];
   let [admitted, started, ended] = [0, 0, 0];
   const admit = (): void => {
-    const task: Admitted = { ...next(pace?.take()), waitsFor: 0, followers: [] };
+    const { keys, run } = next(pace?.take());
+    const task: Admitted = { keys, run, waitsFor: 0, followers: [] };
     for (const key of task.keys) {
       if (newest.get(key)?.followers.push(task)) task.waitsFor++;
       newest.set(key, task);

@@ -88,7 +88,7 @@ class RenewalStream implements Call {
       [this.#resolve, this.#reject] = [resolve, reject];
       if (this.#connection.isOpen(this, this.streamId)) this.#connection.send(this, this.#request);
       else this.#connection.start(this);
-      this.#connection.flush();
+      this.#connection.flushSoon();
     });
   }
 

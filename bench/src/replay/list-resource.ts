@@ -70,9 +70,9 @@ export async function listResource(
     do {
       const sentMs = nodeClock.nowMs();
       const key = Buffer.from(from, "latin1");
-      const { header, kvs, more } = await client.range({ key, rangeEnd, limit, revision });
+      const { kvs, more, ...page } = await client.range({ key, rangeEnd, limit, revision });
       listMs += nodeClock.nowMs() - sentMs;
-      revision ||= header?.revision ?? 0;
+      revision ||= page.revision;
       if (kvs.length !== Math.min(limit, left) || more !== left > limit) {
         throw new BenchError("CHECK", "a list has other keys than the store");
       }

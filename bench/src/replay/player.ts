@@ -1,9 +1,9 @@
-import { etcdserverpb, mvccpb } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
 import { connectAll } from "../load/connect-all.ts";
 import { p99Of } from "../load/latency-histogram.ts";
 import { type LoadResult, resultOf } from "../load/load-result.ts";
+import { scanEvent } from "../load/scan-records.ts";
 import { readMetrics } from "../load/server-metrics.ts";
 import { SLICE_MS, Tally } from "../load/tally.ts";
 import { RpcClient } from "../workloads/rpc-client.ts";
@@ -11,10 +11,11 @@ import { awaitEvents, openWatch } from "../workloads/watch/watching.ts";
 import type { WorkloadContext } from "../workloads/workload.ts";
 import { bytesOf, type ChangeLog } from "./change-log.ts";
 import { Compactor, compactionInterval } from "./compactor.ts";
-import { ExpectedStore, type Key, matches, type State, type Write } from "./expected-store.ts";
+import { ExpectedStore, type Key, matches, type State } from "./expected-store.ts";
 import { runInKeyOrder, type Task } from "./key-order.ts";
 import { LEASE_TTL_SECONDS, LeaseLoad } from "./lease-load.ts";
 import type { Traffic } from "./traffic.ts";
+import { transact } from "./transact.ts";
 import type { Range, WatchPlan } from "./watch-plan.ts";
 
 /** Rounded up, so that all members get as many. */
@@ -76,8 +77,8 @@ export class Player {
         for (const lease of this.store.leases.values()) renewed.push(lease);
         if (renewed.length === 0) renewed.push(await client.grantLease(LEASE_TTL_SECONDS));
         this.#eventsBefore = await countedEvents(context);
-        const { header, count } = await client.range(ALL_KEYS);
-        [this.#restoredKeys, this.#revision] = [count, header!.revision];
+        const { revision, count } = await client.range(ALL_KEYS);
+        [this.#restoredKeys, this.#revision] = [count, revision];
         const firstReplayed = this.#changeLog.steps[0]![0]!.revision;
         this.#compactor = new Compactor(Math.min(this.#revision, firstReplayed - 1));
         await this.settle(context);
@@ -206,8 +207,7 @@ export class Player {
         prevKv: true,
         sharesRevisions: true,
         onEvent: ({ bytes, start, end }) => {
-          const event = mvccpb.Event.decode(bytes.subarray(start, end));
-          const fault = this.store.eventFault(event, seen);
+          const fault = this.store.eventFault(scanEvent(bytes, start, end), seen);
           if (fault !== undefined) run.tally.error(fault);
         },
         onEvents: (count, { arrivedMs }) => {
@@ -237,7 +237,7 @@ export class Player {
     const reads = readsUpTo(position + 1) - readsUpTo(position);
     const { key, before } = writes[0]!;
     const write = async (): Promise<void> => {
-      const revision = await transact(client, writes);
+      const revision = await transact(client.connection, writes);
       run.tally.revision(revision);
       this.#revision = Math.max(this.#revision, revision);
       run.putBytes += bytesOf(step);
@@ -311,29 +311,4 @@ async function read(client: RpcClient, key: Key, state: State): Promise<void> {
   if (kvs.length > 1 || !matches(kvs[0], key, state)) {
     throw wrong("a read differs from the last write of its key");
   }
-}
-
-/** Makes the writes, guarded by the first key's mod revision. Returns their revision. */
-async function transact(client: RpcClient, writes: readonly Write[]): Promise<number> {
-  const { PutRequest, DeleteRangeRequest } = etcdserverpb;
-  const success = writes.map(({ key: { bytes: key }, after: { value, lease } }) => ({
-    request: value
-      ? { $case: "requestPut" as const, value: PutRequest.fromPartial({ key, value, lease }) }
-      : { $case: "requestDeleteRange" as const, value: DeleteRangeRequest.fromPartial({ key }) },
-  }));
-  const { key, before } = writes[0]!;
-  const response = await client.guarded(key.bytes, before.value ? before.revision : 0, success);
-  if (!response.succeeded) throw wrong("a transaction did not succeed");
-  const revision = response.header?.revision ?? 0;
-  for (const [i, { before, after }] of writes.entries()) {
-    after.revision ||= revision;
-    const result = response.responses[i]?.response;
-    const isDone = after.value
-      ? result?.$case === "responsePut"
-      : result?.$case === "responseDeleteRange" && result.value.deleted === 1;
-    if (!isDone || after.revision !== revision || revision <= before.revision) {
-      throw wrong("a transaction's reply differs from its request");
-    }
-  }
-  return revision;
 }

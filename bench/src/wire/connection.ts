@@ -17,6 +17,7 @@ export class ClientConnection implements CallConnection {
   /** The calls that wait for a new session, with the messages that they have sent so far. */
   readonly #waiting = new Map<Call, Buffer[]>();
   #isConnecting = false;
+  #isFlushDue = false;
   #fruitlessSessions = 0;
   #closedBecause: string | undefined;
 
@@ -69,6 +70,21 @@ export class ClientConnection implements CallConnection {
   flush(): void {
     this.#newest.flush();
   }
+
+  /**
+   * Flushes once the promises that are due have run. So the calls that follow from one read leave
+   * in one write, as those of a closed loop do.
+   */
+  flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    process.nextTick(this.#flushDue);
+  }
+
+  readonly #flushDue = (): void => {
+    this.#isFlushDue = false;
+    this.flush();
+  };
 
   /** Stops reading, so that the server meets a client that stands still; or goes on. */
   setReading(isReading: boolean): void {

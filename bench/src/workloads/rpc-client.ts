@@ -2,6 +2,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { callOnce } from "../load/call-once.ts";
 import { connectAll } from "../load/connect-all.ts";
 import type { User } from "../load/load-options.ts";
+import { type ScannedRange, scanRange } from "../load/scan-records.ts";
 import type { ClientConnection } from "../wire/connection.ts";
 
 /**
@@ -15,10 +16,10 @@ export class RpcClient {
     this.connection = connection;
   }
 
-  async range(request: Partial<etcdserverpb.RangeRequest>): Promise<etcdserverpb.RangeResponse> {
-    const { RangeRequest, RangeResponse } = etcdserverpb;
+  async range(request: Partial<etcdserverpb.RangeRequest>): Promise<ScannedRange> {
+    const { RangeRequest } = etcdserverpb;
     const bytes = RangeRequest.encode(RangeRequest.fromPartial(request)).finish();
-    return RangeResponse.decode(await this.#call("KV/Range", bytes));
+    return scanRange(await this.#call("KV/Range", bytes));
   }
 
   async put(request: Partial<etcdserverpb.PutRequest>): Promise<etcdserverpb.PutResponse> {
@@ -31,21 +32,12 @@ export class RpcClient {
   async compareAndPut(key: Uint8Array, modRevision: number, value: Uint8Array): Promise<boolean> {
     const put = etcdserverpb.PutRequest.fromPartial({ key, value });
     const success = [{ request: { $case: "requestPut" as const, value: put } }];
-    return (await this.guarded(key, modRevision, success)).succeeded;
-  }
-
-  /** A transaction that runs `success` if the key's mod revision is `modRevision`. */
-  async guarded(
-    key: Uint8Array,
-    modRevision: number,
-    success: etcdserverpb.RequestOp[],
-  ): Promise<etcdserverpb.TxnResponse> {
     const { Compare, TxnRequest, TxnResponse } = etcdserverpb;
     const compare = Compare.fromPartial({ key });
     compare.target = etcdserverpb.Compare_CompareTarget.MOD;
     compare.targetUnion = { $case: "modRevision", value: modRevision };
     const bytes = TxnRequest.encode({ compare: [compare], success, failure: [] }).finish();
-    return TxnResponse.decode(await this.#call("KV/Txn", bytes));
+    return TxnResponse.decode(await this.#call("KV/Txn", bytes)).succeeded;
   }
 
   /** @param options.physical the response waits until the past revisions are deleted */

@@ -72,7 +72,7 @@ async function runDuringCompaction(context: WorkloadContext): Promise<LoadResult
 const ANY_KEY = Buffer.from("k");
 
 export async function revisionOf(client: RpcClient): Promise<number> {
-  return (await client.range({ key: ANY_KEY })).header!.revision;
+  return (await client.range({ key: ANY_KEY })).revision;
 }
 
 /** Resolves to the errors. */
