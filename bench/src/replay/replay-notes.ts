@@ -1,17 +1,19 @@
 import type { Comparison } from "../compare/run-record.ts";
+import { formatWhole } from "../report/format.ts";
 import type { Paragraph } from "../report/paragraphs.ts";
 
 /** What a report's replay did, and what it can't know; empty if it had none. */
 export function replayNotes({ options, runs }: Comparison): Paragraph[] {
-  const { history, compactions, traffic, coverage } = options;
+  const { history, warmupWrites, compactions, traffic, coverage } = options;
   if (history === undefined) return [];
   const counts = runs
     .flatMap(({ result }) => result.figures.eventsPerChange ?? [])
     .filter(Number.isFinite)
     .map((count) => count.toFixed(2));
   const counted = [...new Set(counts)].join(" or ");
+  const warmUp = ` Every server first makes ${formatWhole(warmupWrites)} of them to warm up.`;
   const all: Paragraph[] = [
-    ["Writes:", `From the snapshot: ${history}.`],
+    ["Writes:", `From the snapshot: ${history}.${warmupWrites === undefined ? "" : warmUp}`],
     [
       "Rule:",
       compactions === undefined

@@ -2,7 +2,7 @@ import { BenchError } from "../bench-error.ts";
 import { STEADY } from "../compare/run-record.ts";
 import type { Row } from "../compare/settings.ts";
 import { awaitCommits } from "../load/await-commits.ts";
-import { timedResult } from "../load/load-result.ts";
+import { type LoadResult, timedResult } from "../load/load-result.ts";
 import { formatList, formatNumber, formatWhole } from "../report/format.ts";
 import type { Growth } from "../snapshot/growth.ts";
 import { RESTART } from "../workloads/maintenance/maintenance.ts";
@@ -18,7 +18,7 @@ import { planWatches, type WatchPlan } from "./watch-plan.ts";
 
 export interface ReplayOptions {
   readonly changeLog: ChangeLog;
-  /** If given, lists and a restart follow the writes. */
+  /** If given, the first writes get a row of their own, and lists and a restart follow the last. */
   readonly growth?: Growth | undefined;
   readonly traffic: Traffic;
   /** Where the traffic comes from, worded to follow "The numbers are". */
@@ -42,6 +42,8 @@ export interface ReplayPlan {
 /** The pace of a cluster of some hundred nodes. Large values get less. */
 const STEADY_MAX = { writes: 200, bytes: 10e6 };
 const STEADY_SECONDS_MAX = 10;
+/** This much of the warm-up is reported, as what a server does just after its start. */
+const FIRST_SECONDS = 2;
 /** What etcd does in a second on two cores, roughly. It turns seconds into equal work for all. */
 const SECOND = { writes: 10_000, serialCalls: 2_000, bytes: 30e6, messages: 25_000 };
 
@@ -55,32 +57,38 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   const writes = passes > 0 ? passes * steps.length : Math.ceil(perSecond * seconds);
   // Without a write before it, the run's second compaction would have nothing to remove.
   const warmupWrites = Math.max(1, Math.ceil(perSecond * options.warmupSeconds));
+  const firstWrites = growth ? Math.min(warmupWrites, Math.ceil(perSecond * FIRST_SECONDS)) : 0;
   const steadyRate =
     options.ratePerSecond ??
     Math.ceil(Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3));
   const steadySeconds = Math.max(seconds, secondsForCalls(options, steadyRate));
   const players = new Map<string, Player>();
   const playerOf = (context: WorkloadContext) => players.get(ownServer(context).dataDir)!;
-  const full: Workload = {
-    name: "replay",
-    title: `${formatWhole(writes)} writes of the history at full speed, with compactions`,
+  const setUp = async (context: WorkloadContext): Promise<void> => {
+    const player = new Player(changeLog, traffic, watches);
+    players.set(ownServer(context).dataDir, player);
+    requireClean(await player.setUp(context));
+  };
+  const atFullSpeed = (count: number): Omit<Workload, "name" | "title"> => ({
     family: "At full speed",
     isWrite: true,
-    async prepare(context) {
-      const player = new Player(changeLog, traffic, watches);
-      players.set(ownServer(context).dataDir, player);
-      const warmUp = () => player.play(context, warmupWrites);
-      // The copies have the newest revisions. One more write makes them old, with its compaction.
-      const aging = growth?.copies ? [() => player.play(context, 1)] : [];
-      for (const step of [() => player.setUp(context), warmUp, ...aging]) {
-        const errors = Object.keys((await step()).errors);
-        if (errors.length > 0) throw new BenchError("CHECK", errors.join("; "));
-      }
-      await player.settle(context);
-      await awaitCommits(context.load);
-    },
-    run: (context) => playerOf(context).play(context, writes),
+    run: (context) => playerOf(context).play(context, count),
     settle: (context) => playerOf(context).settle(context),
+  });
+  const first: Workload = {
+    ...atFullSpeed(firstWrites),
+    name: "replay-first",
+    title: `the first ${formatWhole(firstWrites)} writes after the start, at full speed`,
+    prepare: (context) => setUp(context).then(() => awaitCommits(context.load)),
+  };
+  const full: Workload = {
+    ...atFullSpeed(writes),
+    name: "replay",
+    title: `${formatWhole(writes)} writes of the history at full speed, with compactions`,
+    async prepare(context) {
+      if (firstWrites === 0) await setUp(context);
+      await warmUp(context, playerOf(context), { writes: warmupWrites - firstWrites, growth });
+    },
   };
   const steady: Workload = {
     name: "replay-steady",
@@ -96,6 +104,7 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   };
   return {
     rows: (rowOf) => [
+      ...(firstWrites > 0 ? [rowOf(first)] : []),
       rowOf(full),
       { ...rowOf(steady), family: STEADY, load: { ratePerSecond: steadyRate } },
       rowOf(check),
@@ -105,9 +114,31 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
       ...describeWrites(changeLog, writes),
       ...describeTraffic(options, watches),
       steadyRate,
+      warmupWrites,
       writesAtFullSpeed: writes,
     },
   };
+}
+
+/**
+ * Every server makes the same writes, since each pass leaves keys behind.
+ * @throws BenchError "CHECK"
+ */
+async function warmUp(
+  context: WorkloadContext,
+  player: Player,
+  { writes, growth }: { readonly writes: number; readonly growth: Growth | undefined },
+): Promise<void> {
+  if (writes > 0) requireClean(await player.play(context, writes));
+  // The copies have the newest revisions. One more write makes them old, with its compaction.
+  if (growth?.copies) requireClean(await player.play(context, 1));
+  await player.settle(context);
+  await awaitCommits(context.load);
+}
+
+function requireClean({ errors }: LoadResult): void {
+  const texts = Object.keys(errors);
+  if (texts.length > 0) throw new BenchError("CHECK", texts.join("; "));
 }
 
 /** How many of these writes etcd makes in a second, roughly. */

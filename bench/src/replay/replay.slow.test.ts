@@ -289,7 +289,9 @@ it.each(["replay", "advise"])(
     const { runs, options, screen, shown } = await reportOf(argsOf(verb, ...own, ...short));
     const replays = runs.filter(({ workload }) => workload.startsWith("replay"));
     expect(replays.slice(-3).map(({ result }) => result.count > 0)).toEqual([true, true, true]);
-    expect(replays[0]!.result.count).toBe(options.writesAtFullSpeed);
+    const countOf = (name: string) => runs.find(({ workload }) => workload === name)?.result.count;
+    expect(countOf("replay")).toBe(options.writesAtFullSpeed);
+    expect(countOf("replay-first")).toBe(verb === "replay" ? options.warmupWrites : undefined);
     expect(options.history).toMatch(
       /^its 405 revisions, without 149 deletions .* about 4 at a time/,
     );
@@ -316,9 +318,9 @@ it("waits for compactions only outside the timed writes, and prints their rule",
   const calls = compact.mock.calls.map(([revision, { physical = true } = {}]) =>
     physical ? `wait for ${revision}` : `ask for ${revision}`,
   );
-  // The set-up, a warm-up of 200 writes, and a run of 7,500.
+  // The set-up, the first 200 writes, no further warm-up, and a run of 7,500.
   expect(calls.join(", ")).toBe(
-    "wait for 2, wait for 2, ask for 2502, ask for 2702, wait for 2702",
+    "wait for 2, wait for 2, wait for 2, ask for 2502, ask for 2702, wait for 2702",
   );
   expect(screen).toMatch(/one for every 5,000 writes at full\s+speed, 2 in all/);
 });

@@ -278,12 +278,16 @@ const LOAD = {
   warmup: {
     value: "S",
     verbs: [...LOADING, "replay"],
-    help: "warm-up time before a run",
+    help: {
+      all: "warm-up time before a run",
+      replay:
+        "length of the warm-up, counted like --seconds; its first 2 seconds get their own rows",
+    },
     defaults: {
       all: DEFAULT_LOAD.warmupSeconds,
       "compare --quick": 0.3,
       advise: 0.5,
-      replay: 2,
+      replay: 6,
       "advise --quick": 0.15,
       "replay --quick": 1,
     },

@@ -40,13 +40,13 @@ export function restorable(targets: readonly Target[], flags: Flags): Target[] {
 }
 
 /**
- * The short warm-up that suits plain puts would leave the code of transactions and watches cold. At
- * the fixed rate, CPU time is counted in steps of 10 ms, which should be a small part of the run.
+ * V8 compiles a member's code for a replay during its first 60,000 writes, so the usual warm-up lasts
+ * that long. At the fixed rate, CPU time is counted in steps of 10 ms, which should be a small part of the run.
  */
 const LENGTHS = {
   full: {
     seconds: 2,
-    warmupSeconds: 2,
+    warmupSeconds: 6,
     steadyCallsMin: { writes: 400, reads: SAMPLES_MIN.p99Us + 1 },
   },
   quick: { seconds: 1, warmupSeconds: 1, steadyCallsMin: { writes: 400, reads: 0 } },

@@ -66,6 +66,12 @@ const FULL_SPEED = figuresOf([
   ["replay", "peak memory", q.PEAK_MEMORY],
   ["replay", "disk", q.STORE],
 ]);
+const JUST_STARTED = "just after the start";
+const FIRST_WRITES = figuresOf([
+  ["replay-first", "write rate", q.RATE],
+  ["replay-first", "CPU per write", q.CPU],
+  ["replay-first", "p99 of writes", q.P99],
+]);
 const FIXED_RATE = figuresOf([
   ["replay-steady", "CPU per write", q.CPU],
   ["replay-steady", "p99 of writes", q.P99],
@@ -83,11 +89,12 @@ function linesOf(report: Comparison) {
   const listed = report.runs.find((run) => run.workload === "replay-list")?.result.figures;
   const details: Record<string, string> = {
     replay: "at full speed",
+    "replay-first": JUST_STARTED,
     "replay-steady": rate,
     "replay-list": `of ${formatWhole(listed?.listedKeys)} keys`,
     "replay-restart": "to the first read",
   };
-  return [...FULL_SPEED, ...FIXED_RATE, ...AFTERWARDS]
+  return [...FULL_SPEED, ...FIRST_WRITES, ...FIXED_RATE, ...AFTERWARDS]
     .map((figure) => ({ ...figureLine(report, figure), detail: details[figure.workload]! }))
     .filter(hasValues);
 }
@@ -101,6 +108,7 @@ function textOf(report: Comparison): Paragraph[] {
     ...FIXED_RATE,
     ...AFTERWARDS,
     ...FULL_SPEED.map((figure) => ({ ...figure, label: `${figure.label} at full speed` })),
+    ...FIRST_WRITES.map((figure) => ({ ...figure, label: `${figure.label} ${JUST_STARTED}` })),
   ];
   const gains = engines.map(
     ({ name }): Paragraph => [
