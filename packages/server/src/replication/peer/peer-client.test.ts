@@ -42,7 +42,8 @@ describe("a question to another member", () => {
     const found = await client.getMembers(["http://127.0.0.1:1", one.url], timeoutMs, (address) =>
       failed.push(address),
     );
-    expect(found).toEqual({ clusterId: TEST_CLUSTER_ID, members });
+    const responder = { responderId: 2n, responderUrls: expect.stringMatching(/^http:/) };
+    expect(found).toEqual({ clusterId: TEST_CLUSTER_ID, members, ...responder });
     expect(failed).toEqual(["http://127.0.0.1:1/members"]);
     const versions = { server: "3.7.5", cluster: "3.7.0", storage: "3.7.0" };
     expect(await client.getVersion(target)).toEqual(versions);
