@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
+import { fileOf, issue } from "../../packages/server/src/shared/tls/testing/issue.ts";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
 import { ctlAt } from "../support/on-call.ts";
 import { launchKvorum } from "../support/processes.ts";
@@ -47,9 +48,16 @@ testUnless(whyNoPrometheus())(
   async () => {
     const archive = `file://${join(scratchDirectory("backup"), "archive")}`;
     const flags = [`--backup-url=${archive}`, "--strict-reconfig-check=false"];
+    const { cert, key, keys } = await issue();
+    const certFile = fileOf(cert);
+    const tls = [
+      `--listen-metrics-urls=https://127.0.0.1:${await reservePort()}`,
+      `--cert-file=${certFile}`,
+      `--key-file=${fileOf(key)}`,
+    ];
     const [ours, other] = await Promise.all([
       start(["lmdb", "leveldb"], flags),
-      start(["sqlite"], []),
+      start(["sqlite"], tls),
     ]);
     const targets = [...ours.members, ...other.members].map(({ endpoint }) => endpoint);
     const labels = { cluster: "site", name: "store", role: "database" };
@@ -104,6 +112,11 @@ testUnless(whyNoPrometheus())(
         expect.arrayContaining(["KvorumMemberDown", "KvorumNoLeader", "KvorumPeerUnreachable"]),
       );
     await expect.poll(() => alerts(`raft_cluster!="${cluster}"`), PATIENT).toEqual([]);
+
+    writeFileSync(certFile, (await issue({ keys, days: [-100, 1] })).cert);
+    await expect
+      .poll(() => alerts(`raft_cluster!="${cluster}"`), PATIENT)
+      .toEqual(["KvorumCertificateExpires"]);
   },
   400_000,
 );
