@@ -9,6 +9,7 @@ import { type Entry, EntryType } from "@kvorum/raft";
 import { afterEach, expect, test } from "vitest";
 import { limits as checkpointLimits } from "../../packages/mvcc/src/recovery/checkpoint/limits.ts";
 import { RandomRequests } from "../../packages/mvcc/src/testing/random-requests.ts";
+import { recordsOf } from "../../packages/mvcc/src/testing/records-of.ts";
 import { op, plain, putOf, rangeOf, txnOf } from "../../packages/mvcc/src/testing/requests.ts";
 import { mortal, settled } from "../../packages/mvcc/src/testing/simulated-process.ts";
 import { FakeOutput } from "../../packages/mvcc/src/watch/testing/fake-output.ts";
@@ -134,7 +135,7 @@ function stateOf({ opened: { store, lessor }, history }: Life) {
   return {
     revision: store.currentRevision,
     compactRevision: store.compactRevision,
-    kvs: kvs.map(plain),
+    kvs: recordsOf(kvs).map(plain),
     counts: [count, store.stat().keys],
     leases: LEASES.filter((id) => lessor.has(id)),
     history: { index, sums: epochs.map(({ sum, revision }) => [sum, revision]) },
@@ -158,12 +159,12 @@ function eventsOf({ responses }: FakeOutput) {
 /** A response with its unread records read. */
 function simplify(response: RawResponse): unknown {
   if (response.kind === "txn") return { ...response, responses: response.responses.map(simplify) };
-  const none = { kvs: [], prevKvs: [], prevKv: undefined, done: undefined };
+  const none = { kvs: undefined, prevKvs: [], prevKv: undefined, done: undefined };
   const { unread, kvs, prevKvs, prevKv, done, ...rest } = { ...none, ...response };
-  const later = [...(unread?.batches() ?? [])].flat();
+  const later = recordsOf(unread);
   return {
     ...rest,
-    records: [...kvs, ...prevKvs, ...(prevKv ? [prevKv] : []), ...later].map(plain),
+    records: [...recordsOf(kvs), ...prevKvs, ...(prevKv ? [prevKv] : []), ...later].map(plain),
   };
 }
 

@@ -63,13 +63,14 @@ export { JsonValues } from "./json/json-values.ts";
 export { messageToJson } from "./json/message-to-json.ts";
 export { limits } from "./limits.ts";
 export type {
+  RawBatch,
   RawDeleteRangeResponse,
   RawKeyValue,
+  RawList,
   RawPutResponse,
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
   ResponseConsumer,
-  UnreadList,
   WriteConsumer,
 } from "./raw.ts";

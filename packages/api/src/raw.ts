@@ -9,13 +9,28 @@ import type { MainRevision } from "@kvorum/base";
 /** An encoded `mvccpb.KeyValue`. */
 export type RawKeyValue = Uint8Array;
 
-/** The later records of a long response, which are still in the store and read while it is sent. */
-export interface UnreadList {
+/** Records as the bytes of a repeated field. It is consumed once, by one of its two methods. */
+export interface RawBatch {
   readonly count: number;
   /** Their total size in a message, including each one's one-byte tag and length. */
+  readonly length: number;
+  /** Writes the next `count` bytes to `into` at `at`. */
+  copyNext(into: Uint8Array, at: number, count: number): void;
+  /** Yields the records. Each is valid until the next is asked for. */
+  records(): Iterable<RawKeyValue>;
+}
+
+/** The records of a response. Those of a long one stay in the store, and are read while it is sent. */
+export interface RawList {
+  readonly count: number;
+  /** The total length of its batches. */
   readonly listBytes: number;
-  /** The memory that it takes until it is sent, if that is worth counting. */
-  readonly heldBytes?: number;
+  /** The length of the first batch, if that has been read ahead and not taken; otherwise 0. */
+  readonly readyBytes: number;
+  /** The memory that it takes beside that batch, until it is sent. */
+  readonly heldBytes: number;
+  /** Takes that batch. Call it only if there is one. */
+  takeReady(): RawBatch;
   /**
    * Makes compaction and the closing of the store wait for these records, for a few seconds at
    * most.
@@ -23,11 +38,11 @@ export interface UnreadList {
    */
   keep(): () => void;
   /**
-   * Yields the records in order, about a mebibyte at a time. The caller owns each array.
+   * Yields the batches that have not been taken, in order.
    * @param consumer asked before each batch that has to be read; if it refuses, the batch is empty
    * @throws ApiError compacted if a record has since been removed; timeout if the store is gone
    */
-  batches(consumer?: ResponseConsumer): Generator<RawKeyValue[], void, void>;
+  batches(consumer?: ResponseConsumer): Generator<RawBatch, void, void>;
 }
 
 /** The consumer of a long response. */
@@ -47,9 +62,7 @@ export interface RawRangeResponse {
   readonly kind: "range";
   /** For the header: the store's revision when the read was made. */
   readonly revision: MainRevision;
-  readonly kvs: readonly RawKeyValue[];
-  /** What follows `kvs`. */
-  readonly unread?: UnreadList;
+  readonly kvs: RawList;
   readonly more: boolean;
   readonly count: number;
 }
@@ -59,7 +72,7 @@ export interface RawPutResponse {
   readonly revision: MainRevision;
   readonly prevKv: RawKeyValue | undefined;
   /** Replaces `prevKv` if that did not fit the response's budget. */
-  readonly unread?: UnreadList;
+  readonly unread?: RawList;
 }
 
 export interface RawDeleteRangeResponse {
@@ -68,7 +81,7 @@ export interface RawDeleteRangeResponse {
   readonly deleted: number;
   readonly prevKvs: readonly RawKeyValue[];
   /** What follows `prevKvs`. */
-  readonly unread?: UnreadList;
+  readonly unread?: RawList;
 }
 
 export interface RawTxnResponse {

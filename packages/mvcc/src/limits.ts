@@ -87,6 +87,11 @@ export const limits = {
   valueCacheBytes: 88 * 1024 ** 2,
   /** The fraction of that budget for the newest records of single keys, `LatestRecords`. */
   latestShare: 3 / 8,
+  /**
+   * Longer records are not cached by revision if the engine has `hasCheapReads`. Source: on lmdb, a
+   * search takes about as long as copying this much.
+   */
+  cheapReadCachedBytesMax: 1_024,
   /** The fraction for the latest commits. The remainder caches records read by revision. */
   recentShare: 1 / 8,
   /**
@@ -96,7 +101,7 @@ export const limits = {
   unwatchedShare: 1 / 8,
   /** Bytes of records that `RecordSum` gathers. Source: 200 small puts share about eight calls. */
   sumGatherBytes: 64 * 1024,
-  /** Flushed generations that the value cache keeps at most; a bound for idle stores. */
+  /** Flushed generations that `RecentCommits` keeps at most; a bound for idle stores. */
   recentGenerationsMax: 1_024,
   /** The most work units in one time slice of a range; see `rangeFetchUnits`. */
   rangeChunkUnits: 160_000,
@@ -125,26 +130,28 @@ export const limits = {
   sharedBatch: { bytesMin: 256 * 1024, lookBytes: 32 * 1024 },
   /** The most records in one `getMany`. Source: `rangeStallRecords`. */
   engineBatchRecords: 50,
+  /** A longer record is read alone. Source: the engine copies a batch's records once more. */
+  engineBatchRecordBytesMax: 8 * 1024,
   /** Records prefetched from the disk at once: about 10 ms for a cluster's objects. */
   readAheadRecords: 256,
   /** Gets may wait this long for the engine in one turn. Source: a tenth of a heartbeat interval. */
   keyReadsTurnMs: 10,
   /**
-   * Bytes of records that a unary or watch response reads up front. The remainder is read while it
-   * is sent. In a plain range cached records don't count: deferring them made a range of 100,000
-   * small keys take 1.6 times the CPU time. Source: a page of 500 pods is smaller.
+   * Bytes of records that a unary or watch response reads ahead of its client, or saves from a
+   * compaction. The remainder is read while it is sent. Source: a page of 500 pods is smaller.
    */
   responseReadBytes: 8 * 1024 ** 2,
-  /**
-   * Bytes of the remaining records read at once.
-   * Source: twice what a socket is handed in a turn.
-   */
-  unreadBatchBytes: 1024 ** 2,
-  /** The same for keys_only, with the objects, which each list in progress has on the heap. */
+  /** Bytes of the remaining records read at once. Source: they are sent from the CPU's cache. */
+  batchBytes: 256 * 1024,
+  /** The same while records come from the disk. Source: `readAheadRecords` of a cluster's objects. */
+  coldBatchBytes: 1024 ** 2,
+  /** The spare memory for batches. Source: two batches each for 32 lists. */
+  spareBlockBytesMax: 16 * 1024 ** 2,
+  /** Bytes of the keys that a sorted keys_only range packs together, with their objects. */
   bareBlockBytes: 256 * 1024,
   /** A longer record may be deferred; see `ResponseConsumer`. Source: the transport's least allowance. */
   largeRecordBytes: 64 * 1024,
-  /** Memory for one record that is still to be read, in bytes. Source: two numbers, at most. */
+  /** Memory for one record that is still to be read, in bytes. Source: three numbers, at most. */
   unreadRecordBytes: 16,
   /** Heap of a list of such records while it is sent, however short it is. Source: an estimate. */
   unreadListBytes: 1_400,
@@ -157,11 +164,6 @@ export const limits = {
    * sixteen waiting ranges then hold an eighth of the memory.
    */
   largeReadShare: 1 / 16,
-  /**
-   * The fraction of `txnListsBytesMax` that the record objects of one response may take. Source:
-   * sixteen long reads then take a sixteenth of the memory, which may be a quarter of the heap.
-   */
-  responseObjectsShare: 1 / 32,
   /** Bytes above which no response is sent. Source: etcd's maxSendBytes. */
   responseBytesMax: 2 ** 31 - 1,
   /**
@@ -172,11 +174,6 @@ export const limits = {
    * Keys counted to get from such a page to another. Source: eight of Kubernetes' largest pages.
    */
   listedGapKeysMax: 80_000,
-  /**
-   * After this many records, the remainder of a range counts as a scan; see `ValueCache`. Source:
-   * well below a page of Kubernetes' lists, which has 500.
-   */
-  rangeScanKeys: 32,
   /**
    * Records of one run of a sort by value; a range with a lower limit keeps no more than these
    * beyond it. Source: an estimate of ten milliseconds of sorting.
@@ -189,7 +186,7 @@ export const limits = {
   sortRunBytes: 32 * 1024 ** 2,
   /** The first chunk of a RangeStream, in keys. Source: etcd 3.7, RangeStream. */
   rangeStreamFirstKeys: 10,
-  /** Until a chunk is sent, each key is an object of some 100 bytes, however short it is. */
+  /** The most keys in a chunk. Source: their walk takes about a millisecond. */
   rangeStreamKeysMax: 5_120,
   /**
    * How long a compaction or a leader's snapshot waits before it revokes the pin of a RangeStream

@@ -10,13 +10,23 @@ export interface RevocablePin {
   release(): void;
 }
 
+/** The records that were saved from one compaction. Readers of the same record share it. */
+export interface SavedRecords {
+  /** By "main.sub". */
+  readonly records: Map<string, Uint8Array>;
+  /** The bytes beyond the readers' own budgets. */
+  bytes: number;
+}
+
+type Saver = (dead: RevisionSet, saved: SavedRecords) => Generator<void, void, void>;
+
 /**
  * Tracks revisions that are being read over several turns. A compaction waits for their pins before
  * it drops anything, so a long range or hash sees its whole revision to the end.
  */
 export class Pins {
   /** Readers that may outlast their pins. Each saves, in steps, the dead records it still needs. */
-  readonly savers = new Set<(dead: RevisionSet) => Generator<void, void, void>>();
+  readonly savers = new Set<Saver>();
   readonly #held = new Map<number, number>();
   readonly #waiters: { readonly below: number; readonly resolve: () => void }[] = [];
   readonly #revocable = new Map<RevocablePin, number>();
@@ -71,7 +81,8 @@ export class Pins {
 
   /** Lets the savers read these records before a compaction deletes them. */
   *save(dead: RevisionSet): Generator<void, void, void> {
-    for (const saver of [...this.savers]) if (this.savers.has(saver)) yield* saver(dead);
+    const saved: SavedRecords = { records: new Map(), bytes: 0 };
+    for (const saver of [...this.savers]) if (this.savers.has(saver)) yield* saver(dead, saved);
   }
 
   /** Tells long readers to end. */

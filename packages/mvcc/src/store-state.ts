@@ -8,6 +8,7 @@ import type { LeaseAttachments } from "./lease/lease-attachments.ts";
 import type { Pins } from "./pins.ts";
 import type { LargeReads } from "./read/large-reads.ts";
 import type { RemainingKeyCounts } from "./read/remaining-key-counts.ts";
+import type { BlockPool } from "./record/block-pool.ts";
 import type { Slab } from "./record/slab.ts";
 import type { RecordSum } from "./txn/record-sum.ts";
 import type { Revision, StrayRecord, WatchSink } from "./types.ts";
@@ -104,6 +105,8 @@ export interface StoreState {
   readonly txnListsBytesMax: number;
   /** For what watchers are told of puts. */
   readonly slab: Slab;
+  /** For the records of responses. */
+  readonly blocks: BlockPool;
   readonly counters: StoreCounters;
   readonly sum: RecordSum;
   readonly timings: StoreTimings | undefined;

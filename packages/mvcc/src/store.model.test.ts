@@ -20,6 +20,7 @@ import {
 } from "./testing/model-store.ts";
 import { FakeLeases, type OpenedStore, openStore } from "./testing/open-store.ts";
 import { RandomRequests } from "./testing/random-requests.ts";
+import { recordsOf } from "./testing/records-of.ts";
 import { op, plain, plainEvent, rangeOf } from "./testing/requests.ts";
 
 const RUNS = 6;
@@ -196,7 +197,7 @@ function compareLatest({ store }: OpenedStore, model: Model, random: RandomReque
   const isFound = store.readLatest({ bytes, start: 1, end: 1 + key.length }, record);
   const found = plain(record.bytes.subarray(record.start, record.end));
   const { kvs } = store.range({ ...rangeOf({ key: "" }), key }) as RawRangeResponse;
-  expect(isFound ? [found] : []).toEqual(kvs.map(plain));
+  expect(isFound ? [found] : []).toEqual(recordsOf(kvs).map(plain));
 }
 
 async function compareStream(opened: OpenedStore, model: Model, random: RandomRequests) {
@@ -207,7 +208,7 @@ async function compareStream(opened: OpenedStore, model: Model, random: RandomRe
   same(
     () => {
       const chunks = [...opened.store.rangeChunks(request, 64, consumerOf(random))];
-      const kvs = chunks.flatMap((chunk) => chunk.kvs.map(plain));
+      const kvs = chunks.flatMap((chunk) => recordsOf(chunk.kvs).map(plain));
       return { kvs, ...chunks.at(-1)!.last };
     },
     () => model.range(request),
@@ -332,10 +333,10 @@ function apply(model: Model, { succeeded, steps }: Chosen, transaction: ModelTra
 /** A response with its KeyValues decoded and without its kind. */
 function simplify(response: RawResponse): unknown {
   const { kind, unread, ...rest } = { unread: undefined, ...response };
-  const later = [...(unread?.batches() ?? [])].flat().map(plain);
+  const later = recordsOf(unread).map(plain);
   switch (response.kind) {
     case "range":
-      return { ...rest, kvs: [...response.kvs.map(plain), ...later] };
+      return { ...rest, kvs: recordsOf(response.kvs).map(plain) };
     case "put":
       return { ...rest, prevKv: response.prevKv ? plain(response.prevKv) : later[0] };
     case "deleteRange":

@@ -1,6 +1,7 @@
 import type { RawRangeResponse } from "@kvorum/api";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type OpenedStore, openStore } from "./testing/open-store.ts";
+import { listed, recordsOf } from "./testing/records-of.ts";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "./testing/requests.ts";
 
 let opened: OpenedStore;
@@ -17,7 +18,13 @@ describe("a fresh store", () => {
   test("is at revision 1 and was never compacted", () => {
     expect(opened.store.currentRevision).toBe(1);
     expect(opened.store.compactRevision).toBe(-1);
-    expect(get("a")).toEqual({ kind: "range", revision: 1, kvs: [], more: false, count: 0 });
+    expect(listed(get("a"))).toEqual({
+      kind: "range",
+      revision: 1,
+      kvs: [],
+      more: false,
+      count: 0,
+    });
   });
 });
 
@@ -28,7 +35,7 @@ describe("put", () => {
     store.put(putOf("a", "2"));
     store.deleteRange(deleteOf({ key: "a" }));
     store.put(putOf("a", "3"));
-    const at = (revision: number) => get("a", revision).kvs.map(plain);
+    const at = (revision: number) => recordsOf(get("a", revision).kvs).map(plain);
     expect(at(2)).toEqual([{ key: "a", create: 2, mod: 2, version: 1, value: "1", lease: 0n }]);
     expect(at(3)).toEqual([{ key: "a", create: 2, mod: 3, version: 2, value: "2", lease: 0n }]);
     expect(at(4)).toEqual([]);
@@ -42,9 +49,13 @@ describe("put", () => {
     store.put(putOf("a", "2"));
     await store.compact(4).done;
     store.put(putOf("a", "3"));
-    expect(get("a", 4).kvs.map(plain)).toMatchObject([{ mod: 4, version: 1, value: "2" }]);
+    expect(recordsOf(get("a", 4).kvs).map(plain)).toMatchObject([
+      { mod: 4, version: 1, value: "2" },
+    ]);
     const { kvs } = store.range(rangeOf({ key: "a", rangeEnd: "b" })) as RawRangeResponse;
-    expect(kvs.map(plain)).toMatchObject([{ create: 4, mod: 5, version: 2, value: "3" }]);
+    expect(recordsOf(kvs).map(plain)).toMatchObject([
+      { create: 4, mod: 5, version: 2, value: "3" },
+    ]);
     expect(store.stat().keys).toBe(1);
   });
 
@@ -59,11 +70,11 @@ describe("put", () => {
     leases.grant(7n);
     store.put(putOf("a", "1", { lease: 7n }));
     store.put(putOf("a", "", { ignoreValue: true }));
-    expect(plain(get("a").kvs[0]!)).toMatchObject({ value: "1", lease: 0n });
+    expect(plain(recordsOf(get("a").kvs)[0]!)).toMatchObject({ value: "1", lease: 0n });
     expect(leases.keys.get(7n)).toEqual(new Set());
     store.put(putOf("a", "2", { lease: 7n }));
     store.put(putOf("a", "3", { ignoreLease: true }));
-    expect(plain(get("a").kvs[0]!)).toMatchObject({ value: "3", lease: 7n });
+    expect(plain(recordsOf(get("a").kvs)[0]!)).toMatchObject({ value: "3", lease: 7n });
     expect(leases.keys.get(7n)).toEqual(new Set(["a"]));
   });
 

@@ -27,9 +27,10 @@ import { prefetchKeys } from "./read/prefetch.ts";
 import { rangeInChunks } from "./read/range.ts";
 import { type RangeChunk, rangeChunks } from "./read/range-stream.ts";
 import { type LatestRecord, readLatest } from "./read/read-latest.ts";
+import { RecordList } from "./read/record-list.ts";
 import { RemainingKeyCounts } from "./read/remaining-key-counts.ts";
 import { type RangeReader, readAtOnce, readInTimeSlices } from "./read/time-slices.ts";
-import { UnreadRecords } from "./read/unread-records.ts";
+import { BlockPool } from "./record/block-pool.ts";
 import { Slab } from "./record/slab.ts";
 import { Checkpointer } from "./recovery/checkpoint/checkpointer.ts";
 import { type RestoredStore, restoreStore } from "./recovery/restore.ts";
@@ -60,7 +61,7 @@ export interface StoreStat extends Readonly<StoreCounters> {
  * second method, which begins a `SlicedWrite`.
  *
  * Request objects and their bytes are borrowed for the call. Responses hold stored bytes, which
- * must not be modified, and long responses leave their later records `unread`. If `consumer` is
+ * must not be modified, and the list of a long response is read as it is consumed. If `consumer` is
  * false, a write's response omits ranges and old values: most members apply a write with no client
  * waiting.
  */
@@ -100,6 +101,7 @@ export class Store implements WatchSource {
       largeReads: new LargeReads(txnListsBytesMax * limits.largeReadShare, clock),
       txnListsBytesMax,
       slab: new Slab(),
+      blocks: new BlockPool(),
       counters,
       sum: options.sum ?? new RecordSum(),
       timings: options.timings,
@@ -164,7 +166,7 @@ export class Store implements WatchSource {
    * A read at one revision. Synchronous up to about a thousand quick records, or fewer if the reader
    * `sharesTurns`; else it goes on over several turns, its revision pinned, and then `request` is
    * borrowed until the promise settles.
-   * @param reader consumes the response; without one, no records are left `unread`
+   * @param reader consumes the response; without one, all records are read ahead
    * @throws ApiError futureRevision | compacted
    */
   range(
@@ -450,7 +452,7 @@ export class Store implements WatchSource {
   }
 
   unreadAt(main: MainRevision): UnreadKeyValues {
-    return new UnreadRecords(this.#state, main);
+    return new RecordList(this.#state, { at: main });
   }
 
   get isCold(): boolean {
@@ -466,10 +468,9 @@ export class Store implements WatchSource {
     return this.#state.counters;
   }
 
-  /** The memory that the value cache holds. */
+  /** The memory that the caches hold. */
   get cachedBytes(): number {
-    const { latest, cache } = this.#state.reader;
-    return latest.usedBytes + cache.usedBytes;
+    return this.#state.reader.usedBytes;
   }
 
   stat(): StoreStat {
@@ -490,6 +491,7 @@ export class Store implements WatchSource {
   /** Empties the caches, which fill again with the next requests: for a store that rests. */
   releaseCaches(): void {
     this.#state.reader.clear();
+    this.#state.blocks.clear();
     this.#state.records.releaseSpareMemory();
   }
 

@@ -1,4 +1,4 @@
-import type { RawKeyValue, UnreadList } from "@kvorum/api";
+import type { RawKeyValue, RawList } from "@kvorum/api";
 import type { MainRevision, TimeBudget } from "@kvorum/base";
 import type { KeyRange } from "./key-index/packed/key-tree.ts";
 
@@ -54,7 +54,7 @@ export interface KeyAt {
 }
 
 /** The KeyValues that some keys had at one revision, named now and read later. */
-export interface UnreadKeyValues extends UnreadList {
+export interface UnreadKeyValues extends RawList {
   /**
    * @returns the length of its KeyValue; undefined, and nothing is added, when absent or compacted
    */

@@ -14,13 +14,28 @@ import {
   TxnRequest,
   TxnResponse,
 } from "../gen/rpc.ts";
-import type { RawResponse, RawTxnResponse } from "../raw.ts";
+import type { RawList, RawResponse, RawTxnResponse } from "../raw.ts";
 import { decodeProposal, encodeProposal, ProposalField, type ProposalId } from "./proposal.ts";
 import { decodeRangeRequest, readTxn } from "./requests.ts";
 import { HeaderEncoder, writeRangeChunk, writeResponse } from "./responses.ts";
 import { WireError, WireReader } from "./wire-reader.ts";
 import { WireWriter } from "./wire-writer.ts";
 import { decodeDeleteRangeWrite, decodePutWrite, decodeTxnWrite } from "./writes.ts";
+
+interface ReadList extends RawList {
+  readonly records: readonly Uint8Array[];
+  readonly bytes: Buffer;
+}
+
+/** A list that is wholly read. Only what the encoder needs of it is there. */
+function readList(records: readonly Uint8Array[]): ReadList {
+  const writer = new WireWriter();
+  writer.list(0x12, records);
+  const bytes = writer.toBytes();
+  const takeReady = () => ({ copyNext: (into: Uint8Array, at: number) => into.set(bytes, at) });
+  const list = { records, bytes, listBytes: bytes.length, readyBytes: bytes.length, takeReady };
+  return list as unknown as ReadList;
+}
 
 const seed = testSeed();
 const prng = createPrng(seed);
@@ -231,7 +246,7 @@ describe("responses", () => {
     const revision = number();
     switch (prng.below(depth > 0 ? 4 : 3)) {
       case 0:
-        return { kind: "range", revision, kvs: list(kv), more: bool(), count: number() };
+        return { kind: "range", revision, kvs: readList(list(kv)), more: bool(), count: number() };
       case 1:
         return { kind: "put", revision, prevKv: bool() ? kv() : undefined };
       case 2:
@@ -268,17 +283,22 @@ describe("responses", () => {
     const writer = new WireWriter();
     const encoder = new HeaderEncoder({ clusterId: 1n, memberId: 2n });
     const kvs = Array.from({ length: 300 }, kv);
-    for (const header of [undefined, { encoder, term: 7 }]) {
+    for (const end of [
+      undefined,
+      { header: encoder, term: 7, revision: 9, more: true, count: 400 },
+    ]) {
       for (const length of [0, 1, 300]) {
-        const raw = { kind: "range", revision: 9, kvs: kvs.slice(0, length) } as const;
-        writeRangeChunk(writer, { ...raw, more: true, count: 400 }, header);
-        const { rangeResponse } = RangeStreamResponse.decode(writer.take());
-        expect([rangeResponse?.more, rangeResponse?.count]).toEqual([true, 400]);
+        const { records, bytes } = readList(kvs.slice(0, length));
+        const at = writeRangeChunk(writer, bytes.length, end);
+        const around = writer.take();
+        const message = Buffer.concat([around.subarray(0, at), bytes, around.subarray(at)]);
+        const { rangeResponse } = RangeStreamResponse.decode(message);
+        expect([rangeResponse?.more, rangeResponse?.count]).toEqual(end ? [true, 400] : [false, 0]);
         expect(plain(rangeResponse?.kvs)).toEqual(
-          plain(raw.kvs.map((bytes) => KeyValue.decode(bytes))),
+          plain(records.map((one) => KeyValue.decode(one))),
         );
         const expected = { clusterId: 1n, memberId: 2n, revision: 9, raftTerm: 7 };
-        expect(rangeResponse?.header).toEqual(header === undefined ? undefined : expected);
+        expect(rangeResponse?.header).toEqual(end && expected);
       }
     }
   });
@@ -295,7 +315,9 @@ describe("responses", () => {
       else if (inner.kind === "range") {
         const value = op.value as RangeResponse;
         expect([value.more, value.count]).toEqual([inner.more, inner.count]);
-        expect(plain(value.kvs)).toEqual(plain(inner.kvs.map((bytes) => KeyValue.decode(bytes))));
+        expect(plain(value.kvs)).toEqual(
+          plain((inner.kvs as ReadList).records.map((bytes) => KeyValue.decode(bytes))),
+        );
       } else if (inner.kind === "put") {
         const value = op.value as PutResponse;
         expect(value.prevKv === undefined).toBe(inner.prevKv === undefined);

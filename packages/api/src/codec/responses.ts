@@ -7,11 +7,11 @@ import {
 } from "@kvorum/base";
 import type {
   RawDeleteRangeResponse,
+  RawList,
   RawPutResponse,
   RawRangeResponse,
   RawResponse,
   RawTxnResponse,
-  UnreadList,
 } from "../raw.ts";
 import { WireWriter } from "./wire-writer.ts";
 
@@ -55,25 +55,20 @@ export class HeaderEncoder {
 }
 
 /**
- * The position of unread records in an encoded response. The response's lengths already include
- * them.
+ * The position of a list that is left out of an encoded response. The response's lengths already
+ * include it.
  */
 export interface Gap {
-  /** Their offset in the encoded response. */
+  /** Its offset in the encoded response. */
   readonly at: number;
-  /** The tag that precedes each record and its length. */
-  readonly tag: number;
-  readonly unread: UnreadList;
+  readonly list: RawList;
 }
 
 /** The gaps in the response being written; there are nearly always none. */
 let gaps: Gap[] | undefined;
 
-/**
- * The most bytes reserved up front for a response. Unread records need none, and the writer grows
- * on demand.
- */
-const RESERVED_BYTES_MAX = 1024 ** 2;
+/** A list up to this size is copied into the response if it is read. A longer one leaves a gap. */
+const COPIED_LIST_BYTES_MAX = 16 * 1024;
 
 /**
  * Writes a response with its full header (field 1) into `writer`.
@@ -86,7 +81,6 @@ export function writeResponse(
   response: RawResponse,
 ): readonly Gap[] | undefined {
   writer.reset();
-  writer.reserve(Math.min(bodySize(response), RESERVED_BYTES_MAX) + 64);
   writer.byte(0x0a);
   writer.varint(header.size(response.revision, term));
   header.write(writer, response.revision, term);
@@ -96,27 +90,31 @@ export function writeResponse(
   return left;
 }
 
+/** What only the last message of a RangeStream has. */
+export interface RangeEnd extends Pick<RawRangeResponse, "revision" | "more" | "count"> {
+  readonly header: HeaderEncoder;
+  readonly term: Term;
+}
+
 /**
- * One message of a RangeStream, left in `writer`: the response in field 1, with its header only
- * when `header` is given.
+ * Writes one message of a RangeStream into `writer`, except its records: the response in field 1.
+ * @returns the offset at which the `listBytes` of the records belong
  */
-export function writeRangeChunk(
-  writer: WireWriter,
-  response: Omit<RawRangeResponse, "unread">,
-  header?: { readonly encoder: HeaderEncoder; readonly term: Term },
-): void {
-  const headerSize = header === undefined ? 0 : header.encoder.size(response.revision, header.term);
-  const size = bodySize(response) + (header === undefined ? 0 : delimitedSize(headerSize));
+export function writeRangeChunk(writer: WireWriter, listBytes: number, end?: RangeEnd): number {
   writer.reset();
-  writer.reserve(size + 64);
   writer.byte(0x0a);
-  writer.varint(size);
-  if (header !== undefined) {
-    writer.byte(0x0a);
-    writer.varint(headerSize);
-    header.encoder.write(writer, response.revision, header.term);
+  if (end === undefined) {
+    writer.varint(listBytes);
+    return writer.length;
   }
-  writeBody(writer, response);
+  const headerSize = end.header.size(end.revision, end.term);
+  writer.varint(delimitedSize(headerSize) + listBytes + rangeTailSize(end));
+  writer.byte(0x0a);
+  writer.varint(headerSize);
+  end.header.write(writer, end.revision, end.term);
+  const at = writer.length;
+  writeRangeTail(writer, end);
+  return at;
 }
 
 /** Field size of a number that is left out when 0; tags here are one byte. */
@@ -137,10 +135,8 @@ function delimitedSize(length: number): number {
 /** Bytes of all fields but the header. */
 function bodySize(response: RawResponse): number {
   switch (response.kind) {
-    case "range": {
-      const { kvs, unread, more, count } = response;
-      return listSize(kvs, unread) + (more ? 2 : 0) + numberFieldSize(count);
-    }
+    case "range":
+      return response.kvs.listBytes + rangeTailSize(response);
     case "put":
       if (response.prevKv === undefined) return response.unread?.listBytes ?? 0;
       return delimitedSize(response.prevKv.length);
@@ -155,7 +151,7 @@ function bodySize(response: RawResponse): number {
   }
 }
 
-function listSize(items: readonly Uint8Array[], unread: UnreadList | undefined): number {
+function listSize(items: readonly Uint8Array[], unread: RawList | undefined): number {
   let size = unread?.listBytes ?? 0;
   for (let i = 0; i < items.length; i++) size += delimitedSize(items[i]!.length);
   return size;
@@ -164,7 +160,8 @@ function listSize(items: readonly Uint8Array[], unread: UnreadList | undefined):
 function writeBody(writer: WireWriter, response: RawResponse): void {
   switch (response.kind) {
     case "range":
-      writeRangeBody(writer, response);
+      writeList(writer, response.kvs);
+      writeRangeTail(writer, response);
       break;
     case "put":
       writePutBody(writer, response);
@@ -178,31 +175,42 @@ function writeBody(writer: WireWriter, response: RawResponse): void {
   }
 }
 
-function leaveGap({ length: at }: WireWriter, tag: number, unread: UnreadList | undefined): void {
-  if (unread === undefined) return;
+function writeList(writer: WireWriter, list: RawList | undefined): void {
+  if (list === undefined || list.listBytes === 0) return;
+  const { listBytes } = list;
+  if (list.readyBytes === listBytes && listBytes <= COPIED_LIST_BYTES_MAX) {
+    writer.reserve(listBytes);
+    list.takeReady().copyNext(writer.buffer, writer.length, listBytes);
+    writer.length += listBytes;
+    return;
+  }
   gaps ??= [];
-  gaps.push({ at, tag, unread });
+  gaps.push({ at: writer.length, list });
 }
 
-function writeRangeBody(writer: WireWriter, response: RawRangeResponse): void {
-  writer.list(0x12, response.kvs);
-  leaveGap(writer, 0x12, response.unread);
-  if (response.more) {
+type RangeTail = Pick<RawRangeResponse, "more" | "count">;
+
+function rangeTailSize({ more, count }: RangeTail): number {
+  return (more ? 2 : 0) + numberFieldSize(count);
+}
+
+function writeRangeTail(writer: WireWriter, { more, count }: RangeTail): void {
+  if (more) {
     writer.byte(0x18);
     writer.byte(1);
   }
-  writeNumberField(writer, 0x20, response.count);
+  writeNumberField(writer, 0x20, count);
 }
 
 function writePutBody(writer: WireWriter, response: RawPutResponse): void {
   if (response.prevKv !== undefined) writer.delimited(0x12, response.prevKv);
-  else leaveGap(writer, 0x12, response.unread);
+  else writeList(writer, response.unread);
 }
 
 function writeDeleteRangeBody(writer: WireWriter, response: RawDeleteRangeResponse): void {
   writeNumberField(writer, 0x10, response.deleted);
   writer.list(0x1a, response.prevKvs);
-  leaveGap(writer, 0x1a, response.unread);
+  writeList(writer, response.unread);
 }
 
 function writeTxnBody(writer: WireWriter, response: RawTxnResponse): void {

@@ -70,6 +70,11 @@ export interface FastBackend extends Backend {
     caller?: { readonly borrows: boolean },
   ): Uint8Array | undefined;
   /**
+   * A borrowed `get` costs little more than a copy of the value, as from a memory map. The store
+   * then caches only short records for its ranges.
+   */
+  readonly hasCheapReads?: boolean;
+  /**
    * Like `get` for each of these keys of bucket "key". The values may share one buffer.
    * @param keys at least one, all of the same length; borrowed for the call
    * @throws BackendError as `get`

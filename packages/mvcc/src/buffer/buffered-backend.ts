@@ -5,7 +5,7 @@ import { MvccError } from "../error.ts";
 import { failedRead } from "../failed-read.ts";
 import { limits } from "../limits.ts";
 import { BatchCursor } from "../record/batch-cursor.ts";
-import { type RecordLocation, SlabPool } from "../record/record-arena.ts";
+import { copyOf, type RecordLocation, SlabPool } from "../record/record-arena.ts";
 import { RecordSizes } from "../record/record-sizes.ts";
 import {
   encodeRevisionKey,
@@ -38,7 +38,7 @@ interface Sealed {
 /**
  * Step 11 of the write path, the committer: a generational write buffer in front of an engine.
  *
- *   putRecord, put, delete -> active --seal--> sealed --backend.commit--> settled (value cache)
+ *   putRecord, put, delete -> active --seal--> sealed --backend.commit--> settled (cache)
  *
  * - One commit is in flight at a time, so commits settle in order.
  * - Sealing runs in its own event loop turn, so the writes of one turn are never split. A write
@@ -196,16 +196,29 @@ export class BufferedBackend implements RecordStore {
     this.#sealWhenDue();
   }
 
-  bufferedRecord(main: number, sub: number): Uint8Array | undefined {
-    let record = this.#active.record(main, sub);
-    for (let i = this.#sealed.length - 1; i >= 0 && record === undefined; i--) {
-      record = this.#sealed[i]!.generation.record(main, sub);
+  locateBuffered(main: number, sub: number): RecordLocation | undefined {
+    let location = this.#active.locate(main, sub);
+    for (let i = this.#sealed.length - 1; i >= 0 && location === undefined; i--) {
+      location = this.#sealed[i]!.generation.locate(main, sub);
     }
-    return record;
+    return location;
+  }
+
+  bufferedRecord(main: number, sub: number): Uint8Array | undefined {
+    const location = this.locateBuffered(main, sub);
+    return location && copyOf(location);
   }
 
   engineRecord(main: number, sub: number, caller?: Borrower): Uint8Array | undefined {
     return this.#engineGet("key", encodeRevisionKey(main, sub), caller);
+  }
+
+  get hasCheapReads(): boolean {
+    return this.#backend.hasCheapReads === true;
+  }
+
+  get bufferedBytesMax(): number {
+    return this.#throttle.fullBytes;
   }
 
   get readsMany(): boolean {

@@ -40,13 +40,19 @@ export interface RecordStore extends BufferedStore {
   sealNow(): void;
   /** Deletes a record that the engine has. */
   deleteRecord(main: number, sub: number, isTombstone: boolean): void;
-  /** A copy of a record, put or tombstone, that no commit has settled yet. */
+  /** The buffered bytes at which writes stop. */
+  readonly bufferedBytesMax: number;
+  /** Where a record is, put or tombstone, that no commit has settled yet. The object is reused. */
+  locateBuffered(main: number, sub: number): RecordLocation | undefined;
+  /** A copy of such a record. */
   bufferedRecord(main: number, sub: number): Uint8Array | undefined;
   /**
    * A put's record from the engine; the bytes are the caller's. Sees settled commits only.
    * @param caller see `FastBackend.get`
    */
   engineRecord(main: number, sub: number, caller?: Borrower): Uint8Array | undefined;
+  /** See `FastBackend.hasCheapReads`. */
+  readonly hasCheapReads: boolean;
   /** Whether the engine has `getMany`. */
   readonly readsMany: boolean;
   /** Like `engineRecord` for each, if `readsMany`. */

@@ -2,6 +2,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { RecordReader } from "../cache/record-reader.ts";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const KEYS = Array.from({ length: 500 }, (_, i) => `k${1_000 + i}`);
@@ -26,12 +27,12 @@ afterEach(async () => {
 test("a page of a list yields to other work while it waits for the disk", async () => {
   const pending = opened.store.range(ALL);
   expect(reads()).toBe(50);
-  expect((await pending).kvs.map((kv) => plain(kv).key)).toEqual(KEYS);
+  expect(recordsOf((await pending).kvs).map((kv) => plain(kv).key)).toEqual(KEYS);
 });
 
 test("the chunks of a stream stay short", () => {
   const chunks = [...opened.store.rangeChunks(ALL, 1_500_000)];
-  expect(Math.max(...chunks.map(({ kvs }) => kvs.length))).toBe(50);
-  expect(chunks.flatMap(({ kvs }) => kvs.map((kv) => plain(kv).key))).toEqual(KEYS);
+  expect(Math.max(...chunks.map(({ kvs }) => recordsOf(kvs).length))).toBe(50);
+  expect(chunks.flatMap(({ kvs }) => recordsOf(kvs).map((kv) => plain(kv).key))).toEqual(KEYS);
   expect(chunks.at(-1)!.last).toMatchObject({ count: 500, more: false });
 });

@@ -2,7 +2,7 @@ import type { Bucket } from "@kvorum/backends";
 import { bytesToLatin1, violated } from "@kvorum/base";
 import { limits } from "../limits.ts";
 import { lastAtOrBelow } from "../record/last-at-or-below.ts";
-import { RecordArena, type RecordLocation, type SlabPool } from "../record/record-arena.ts";
+import { copyOf, RecordArena, type RecordLocation, type SlabPool } from "../record/record-arena.ts";
 import type { StoredRecord } from "../record/record-head.ts";
 import {
   isTombstoneKey,
@@ -25,8 +25,8 @@ interface BufferedChange {
  *   starts    [ 0 | 1 | 4 | ... ]        starts[i]: where main revision firstMain + i begins
  *   addresses [ 7.0 | 8.0 8.1 8.2 | 9.0 ... ]
  *
- * Full 17-byte keys are built only for the commit. The bytes are in an arena; what leaves the
- * generation is a copy.
+ * Full 17-byte keys are built only for the commit. The bytes are in an arena; what outlives
+ * the generation is a copy.
  */
 export class WriteGeneration {
   #firstMain = 0;
@@ -117,18 +117,19 @@ export class WriteGeneration {
     return false;
   }
 
-  /**
-   * Returns a copy that outlives the generation.
-   * @param isLastRead don't cache a new copy for the next read, so it can die young
-   */
-  record(main: number, sub: number, isLastRead = false): Uint8Array | undefined {
-    const i = main - this.#firstMain;
-    if (i < 0 || i >= this.#starts.length) return undefined;
-    const at = this.#starts[i]! + sub;
-    if (at >= this.#endOf(i)) return undefined;
+  /** Where a record is, until `settle` or `release`. The object is reused. */
+  locate(main: number, sub: number): RecordLocation | undefined {
+    const at = this.#indexOf(main, sub);
+    return at === -1 ? undefined : this.#arena.place(this.#addressAt(at));
+  }
+
+  /** Returns a copy that outlives the generation. Once that has settled, readers share the copy. */
+  record(main: number, sub: number): Uint8Array | undefined {
+    const at = this.#indexOf(main, sub);
+    if (at === -1) return undefined;
     const known = this.#copies?.[at];
     if (known !== undefined) return known;
-    if (isLastRead || !this.#isSettled) return this.#arena.copy(this.#addressAt(at));
+    if (!this.#isSettled) return copyOf(this.#arena.place(this.#addressAt(at)));
     const copy = this.#arena.lastingCopy(this.#addressAt(at));
     this.#copies ??= new Array<Uint8Array | undefined>(this.#addresses.length);
     this.#copies[at] = copy;
@@ -212,7 +213,7 @@ export class WriteGeneration {
     return this.ops;
   }
 
-  /** Call it after the commit. Only the records are kept, for the value cache. */
+  /** Call it after the commit. Only the records are kept, for `RecentCommits`. */
   settle(): void {
     this.#isSettled = true;
     this.#arena.settle();
@@ -234,6 +235,14 @@ export class WriteGeneration {
       const record = this.#arena.view(this.#addressAt(at));
       ops.addRecord(this.#firstMain + i, at - starts[i]!, record, this.#isTombstoneAt(at));
     }
+  }
+
+  /** The record's index in `#addresses`; -1 if it is not here. */
+  #indexOf(main: number, sub: number): number {
+    const i = main - this.#firstMain;
+    if (i < 0 || i >= this.#starts.length) return -1;
+    const at = this.#starts[i]! + sub;
+    return at < this.#endOf(i) ? at : -1;
   }
 
   #endOf(i: number): number {

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { cacheGrowth } from "../limits.ts";
 import { encodeKeyValue } from "../record/key-value.ts";
 import { LatestRecords } from "./latest-records.ts";
-import { ValueCache } from "./value-cache.ts";
+import { RevisionCache } from "./revision-cache.ts";
 
 const LIMIT_BYTES = 16 * 1024 ** 2;
 const VALUE = Buffer.alloc(2_000);
@@ -16,11 +16,11 @@ interface Opened {
   read(id: number): boolean;
 }
 
-function openValueCache(isScan: boolean): Opened {
-  const cache = new ValueCache({ recentBytes: 0, readBytes: LIMIT_BYTES, isWatched: () => false });
+function openRevisionCache(): Opened {
+  const cache = new RevisionCache(LIMIT_BYTES);
   const read = (id: number): boolean => {
-    if (cache.get(id + 2, 0, isScan) !== undefined) return true;
-    cache.add(id + 2, 0, VALUE, isScan);
+    if (cache.find(id + 2, 0) !== undefined) return true;
+    cache.offer(id + 2, 0, VALUE);
     return false;
   };
   return { cache, read };
@@ -45,8 +45,7 @@ function missesOf({ read }: Opened, count: number, idOf: (i: number) => number):
 }
 
 describe.each([
-  ["lists", () => openValueCache(true)],
-  ["reads by revision", () => openValueCache(false)],
+  ["reads by revision", () => openRevisionCache()],
   ["gets", () => openLatest()],
 ])("the cache of %s", (_, open) => {
   test("stays small for records that are read once, also beside a hot set", () => {

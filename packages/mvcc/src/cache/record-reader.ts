@@ -3,9 +3,11 @@ import type { Borrower, RecordStore } from "../buffer/record-store.ts";
 import { MvccError } from "../error.ts";
 import { failedRead } from "../failed-read.ts";
 import { limits } from "../limits.ts";
+import { copyOf, type RecordBytes } from "../record/record-arena.ts";
 import type { Revision } from "../types.ts";
 import { LatestRecords } from "./latest-records.ts";
-import { ValueCache } from "./value-cache.ts";
+import { RecentCommits } from "./recent-commits.ts";
+import { RevisionCache } from "./revision-cache.ts";
 
 /** Where the records that reads asked for came from. */
 export interface CacheCounters {
@@ -16,86 +18,107 @@ export interface CacheCounters {
 }
 
 export interface RecordReaderOptions {
-  /** For both caches together. */
+  /** For all caches together. */
   readonly cacheBytes: number;
   readonly isWatched: () => boolean;
   readonly counters: CacheCounters;
 }
 
 /**
- * Finds the record of a revision that the index names: active buffer, flushing buffer, value cache,
+ * Finds the record of a revision that the index names: write buffer, recent commits, revision cache,
  * engine. Newest records that are read alone have a cache of their own, `latest`.
+ *
+ * What is *borrowed* is valid until the next read or write of any store. A method that reads the
+ * engine throws MvccError "UNREADABLE" if the record is missing or the engine fails. That also
+ * fails the store.
  */
 export class RecordReader {
-  readonly cache: ValueCache;
   readonly latest: LatestRecords;
+  readonly recent: RecentCommits;
+  /** The limit of all caches together. */
+  readonly bytesMax: number;
+  readonly #cache: RevisionCache;
+  /** Longer records are not cached by revision. */
+  readonly #cachedBytesMax: number;
   readonly #records: RecordStore;
   readonly #counters: CacheCounters;
 
   constructor(records: RecordStore, { cacheBytes, isWatched, counters }: RecordReaderOptions) {
     this.#records = records;
     this.#counters = counters;
-    const { latestShare, recentShare } = limits;
-    const readShare = 1 - latestShare - recentShare;
+    this.bytesMax = cacheBytes;
+    const { latestShare, recentShare, cheapReadCachedBytesMax } = limits;
     this.latest = new LatestRecords(cacheBytes * latestShare);
-    this.cache = new ValueCache({
-      recentBytes: cacheBytes * recentShare,
-      readBytes: cacheBytes * readShare,
-      isWatched,
-    });
-    records.onSettled((generation) => this.cache.takeOver(generation));
+    this.recent = new RecentCommits(cacheBytes * recentShare, isWatched);
+    this.#cache = new RevisionCache(cacheBytes * (1 - latestShare - recentShare));
+    this.#cachedBytesMax = records.hasCheapReads ? cheapReadCachedBytesMax : cacheBytes;
+    records.onSettled((generation) => this.recent.takeOver(generation));
   }
 
-  /**
-   * The stored bytes, never changed by anyone.
-   * @param isScan see `ValueCache`
-   * @throws MvccError "UNREADABLE" when it is missing or the engine fails, which fails the store
-   */
-  read(main: number, sub: number, isScan = false): RawKeyValue {
-    return this.find(main, sub, isScan) ?? this.readMissing(main, sub, isScan);
+  get usedBytes(): number {
+    return this.latest.usedBytes + this.recent.usedBytes + this.#cache.usedBytes;
   }
 
-  /** The first half of `read`: the record if it is in memory. */
-  find(main: number, sub: number, isScan: boolean): RawKeyValue | undefined {
-    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.get(main, sub, isScan);
+  /** The borrowed record, if it is in memory. */
+  find(main: number, sub: number): RecordBytes | undefined {
+    const held = this.#written(main, sub) ?? this.#cache.find(main, sub);
     if (held !== undefined) this.#counters.cacheHits++;
     return held;
   }
 
-  /** The second half of `read`, for a record that `find` lacks. */
-  readMissing(main: number, sub: number, isScan: boolean): RawKeyValue {
-    return this.cache.add(main, sub, this.#stored(main, sub), isScan);
+  /** Whether `find` would find the record. */
+  holds({ main, sub }: Revision): boolean {
+    return this.#cache.has(main, sub) || this.#written(main, sub) !== undefined;
   }
 
-  /** Like `readMissing` for each, with one call of the engine; see `RecordList`. */
-  readAllMissing(missing: readonly (Revision & { readonly isScan: boolean })[]): RawKeyValue[] {
+  /** Borrows a record that `find` lacks from the engine, and offers it to the cache. */
+  fetch(main: number, sub: number): RawKeyValue {
+    return this.#offered(main, sub, this.#stored(main, sub, BORROWER));
+  }
+
+  /** Like `fetch` for each, with one call of the engine. It must have `readsMany`. */
+  fetchAll(missing: readonly Revision[]): RawKeyValue[] {
     try {
       const stored = this.#records.engineRecords(missing);
-      return missing.map(({ main, sub, isScan }, i) =>
-        this.cache.add(main, sub, this.#required(main, sub, stored[i]), isScan),
+      return missing.map(({ main, sub }, i) =>
+        this.#offered(main, sub, this.#required(main, sub, stored[i])),
       );
     } catch (cause) {
       throw failedRead(this.#records, cause);
     }
   }
 
-  /** Like `read`, without caching: for a replaced record, or one that goes into `latest`. */
-  readOnce(main: number, sub: number, caller?: Borrower): RawKeyValue {
-    const held = this.#records.bufferedRecord(main, sub) ?? this.cache.peek(main, sub);
-    if (held === undefined) return this.#stored(main, sub, caller);
-    this.#counters.cacheHits++;
-    return held;
+  /** The borrowed record, wherever it is. */
+  borrow(main: number, sub: number): RawKeyValue {
+    const held = this.find(main, sub);
+    return held?.bytes.subarray(held.start, held.end) ?? this.fetch(main, sub);
   }
 
-  /** Whether `read` would find the record without the engine. */
-  holds({ main, sub }: Revision): boolean {
-    return this.cache.has(main, sub) || this.#records.bufferedRecord(main, sub) !== undefined;
+  /**
+   * Reads without caching: for a replaced record, or one that goes into `latest`.
+   * @param caller unless it borrows, the bytes are its own
+   */
+  readOnce(main: number, sub: number, caller?: Borrower): RawKeyValue {
+    const held = this.find(main, sub);
+    if (held === undefined) return this.#stored(main, sub, caller);
+    return caller?.borrows ? held.bytes.subarray(held.start, held.end) : copyOf(held);
   }
 
   /** Forgets what is only held to be quick. */
   clear(): void {
     this.latest.clear();
-    this.cache.clear();
+    this.recent.clear();
+    this.#cache.clear();
+  }
+
+  #written(main: number, sub: number): RecordBytes | undefined {
+    const buffered = this.#records.locateBuffered(main, sub);
+    return buffered ?? this.recent.generationOf(main)?.locate(main, sub);
+  }
+
+  #offered(main: number, sub: number, record: RawKeyValue): RawKeyValue {
+    if (record.length <= this.#cachedBytesMax) this.#cache.offer(main, sub, record);
+    return record;
   }
 
   #stored(main: number, sub: number, caller?: Borrower): RawKeyValue {
@@ -114,3 +137,5 @@ export class RecordReader {
     return stored;
   }
 }
+
+const BORROWER: Borrower = { borrows: true };

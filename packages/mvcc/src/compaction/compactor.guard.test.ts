@@ -7,6 +7,7 @@ import { decodeMetaRevision } from "../record/revision-key.ts";
 import { FINISHED_COMPACT_KEY, SCHEDULED_COMPACT_KEY } from "../recovery/restore.ts";
 import type { StoreOptions } from "../store-options.ts";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 let opened: OpenedStore;
@@ -37,7 +38,7 @@ function meta(): readonly number[] {
 }
 
 const values = (response: unknown): string[] =>
-  (response as RawRangeResponse).kvs.map((kv) => plain(kv).value);
+  recordsOf((response as RawRangeResponse).kvs).map((kv) => plain(kv).value);
 
 describe("what is kept", () => {
   beforeEach(() => {
@@ -186,8 +187,8 @@ test("a long range keeps its revision while it is compacted away", async () => {
   store.put(putOf("kk", "new"));
   const { done } = store.compact(store.currentRevision);
   const { kvs, count, revision } = await pending;
-  expect([count, kvs.length, revision]).toEqual([keys, keys, keys + 1]);
-  expect(new Set(kvs.map((kv) => plain(kv).value))).toEqual(new Set(["old"]));
+  expect([count, recordsOf(kvs).length, revision]).toEqual([keys, keys, keys + 1]);
+  expect(new Set(recordsOf(kvs).map((kv) => plain(kv).value))).toEqual(new Set(["old"]));
   await done;
   expect((await store.range(rangeOf({ key: "k0", rangeEnd: "k5" }))).count).toBe(0);
 });

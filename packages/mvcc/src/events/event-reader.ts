@@ -74,7 +74,7 @@ export class EventReader {
 function fromMemory(state: StoreState, from: number, revisionsMax: number): PastEvents | undefined {
   const end = state.currentRevision + 1;
   if (from >= end) return { revisions: [], next: from };
-  const generations = [...state.reader.cache.recentFor(from), ...state.records.unsettled()];
+  const generations = [...state.reader.recent.allFor(from), ...state.records.unsettled()];
   const held = generations.filter(({ firstMain }) => firstMain !== undefined);
   let g = held.findLastIndex(({ firstMain }) => firstMain! <= from);
   if (g === -1) return undefined;

@@ -13,7 +13,7 @@ import { storedEvent } from "./stored-event.ts";
  * range's keys and these events, not on other writes. `limits.indexedEventsMax` and
  * `limits.indexedBytesMax` bound the result; a revision is never split.
  * @returns undefined where `EventReader` is about as quick, or knows more than the index
- * @throws as `RecordReader.read`
+ * @throws as `RecordReader`
  */
 export function readIndexedEvents(
   state: StoreState,

@@ -1,5 +1,4 @@
-import type { RawKeyValue, UnreadList } from "@kvorum/api";
-import { varintSize } from "@kvorum/base";
+import type { RawKeyValue } from "@kvorum/api";
 import { limits } from "../limits.ts";
 import { lastAtOrBelow } from "../record/last-at-or-below.ts";
 
@@ -11,35 +10,29 @@ interface Block {
 }
 
 /**
- * KeyValues of a long keys_only response, packed into blocks: a Buffer each would take
- * several times the size of the data. They no longer depend on the store.
+ * The KeyValues of a keys_only range while it is sorted, packed into blocks: a Buffer each would
+ * take several times the size of the data.
  */
-export class BareRecords implements UnreadList {
+export class BareRecords {
   count = 0;
-  listBytes = 0;
+  bytes = 0;
   readonly #blocks: Block[] = [];
   /** The number of each block's first record. */
   readonly #firsts: number[] = [];
   #last: RawKeyValue[] = [];
   #lastBytes = 0;
 
-  get heldBytes(): number {
-    return this.listBytes;
-  }
-
   /** Holds on to the record until its block is packed. */
   add(record: RawKeyValue): void {
     const { length } = record;
     this.count++;
-    this.listBytes += 1 + varintSize(length) + length;
+    this.bytes += length;
     this.#last.push(record);
     this.#lastBytes += length + limits.recordOverheadBytes;
-    if (this.#lastBytes >= limits.bareBlockBytes) this.pack();
+    if (this.#lastBytes >= limits.bareBlockBytes) this.#pack();
   }
 
-  /** Ends the block. Call it after the last record. */
-  pack(): void {
-    if (this.#last.length === 0) return;
+  #pack(): void {
     const bounds = new Uint32Array(this.#last.length + 1);
     for (let i = 0; i < this.#last.length; i++) bounds[i + 1] = bounds[i]! + this.#last[i]!.length;
     this.#blocks.push({ bytes: Buffer.concat(this.#last), bounds });
@@ -56,17 +49,5 @@ export class BareRecords implements UnreadList {
     const { bytes, bounds } = this.#blocks[number]!;
     const offset = index - this.#firsts[number]!;
     return bytes.subarray(bounds[offset], bounds[offset + 1]);
-  }
-
-  keep(): () => void {
-    return () => {};
-  }
-
-  *batches(): Generator<RawKeyValue[], void, void> {
-    for (const { bytes, bounds } of this.#blocks) {
-      const batch: RawKeyValue[] = [];
-      for (let i = 1; i < bounds.length; i++) batch.push(bytes.subarray(bounds[i - 1], bounds[i]));
-      yield batch;
-    }
   }
 }

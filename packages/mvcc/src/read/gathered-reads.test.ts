@@ -170,9 +170,10 @@ test("a compare of many values fetches only the records that it reads", () => {
 
 test("a response in portions fetches each portion when it is taken", async () => {
   const reader = { cancelled: false, allowanceBytes: 200 };
-  const { unread } = await opened.store.range(rangeOf({ key: "k", rangeEnd: "l" }), reader);
+  const { kvs } = await opened.store.range(rangeOf({ key: "k", rangeEnd: "l" }), reader);
+  kvs.takeReady();
   fetched = [];
-  const lengths = [...unread!.batches(reader)].map(({ length }) => length);
+  const lengths = [...kvs.batches(reader)].map(({ count }) => count);
   expect([fetched.map(({ length }) => length), readUnfetched]).toEqual([lengths, []]);
 });
 

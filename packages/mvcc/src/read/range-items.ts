@@ -55,10 +55,10 @@ export class RangeItems {
   /** Estimated memory that grows with the keys, including what the sort will need. */
   get heldBytes(): number {
     const { mains, bare } = this.#rows;
-    return mains.length * limits.rangeItemBytes + bare.listBytes;
+    return mains.length * limits.rangeItemBytes + bare.bytes;
   }
 
-  /** @returns false if the key is beyond the limit already @throws as `RecordReader.read` */
+  /** @returns false if the key is beyond the limit already @throws as `RecordReader` */
   add(found: FoundRevision, leaf: KeyLeaf, index: number): boolean {
     const { mains, subs, ranks, bare } = this.#rows;
     if (this.#rankedBy !== undefined) {
@@ -79,7 +79,7 @@ export class RangeItems {
     return true;
   }
 
-  /** Places about `most` keys. @returns whether all are in order @throws as `RecordReader.read` */
+  /** Places about `most` keys. @returns whether all are in order @throws as `RecordReader` */
   sort(most: number): boolean {
     if (this.#rankedBy === undefined) return this.#byValue?.step(most) ?? true;
     const { ranks } = this.#rows;
@@ -95,10 +95,10 @@ export class RangeItems {
     return { main: this.#rows.mains.at(row), sub: this.#rows.subs.at(row) };
   }
 
-  /** The KeyValue of keys_only. @throws as `RecordReader.read` */
+  /** The KeyValue of keys_only. @throws as `RecordReader` */
   bareAt(index: number): RawKeyValue {
     const row = this.#rowAt(index);
-    return this.#keepsKeys ? this.#keyOf(row) : withoutValue(this.#recordOf(row));
+    return this.#keepsKeys ? this.#rows.bare.at(row) : withoutValue(this.#recordOf(row));
   }
 
   #rowAt(index: number): number {
@@ -107,13 +107,8 @@ export class RangeItems {
     return this.#sign === 1 ? index : this.#rows.mains.length - 1 - index;
   }
 
-  /** A copy: a view would hold a whole block of other keys. */
-  #keyOf(row: number): RawKeyValue {
-    return Buffer.from(this.#rows.bare.at(row));
-  }
-
   #recordOf(row: number): RawKeyValue {
-    return this.#reader.read(this.#rows.mains.at(row), this.#rows.subs.at(row), true);
+    return Buffer.from(this.#reader.borrow(this.#rows.mains.at(row), this.#rows.subs.at(row)));
   }
 
   /** Drops the rows that can't be within the limit, whichever keys come later. */
@@ -128,7 +123,8 @@ export class RangeItems {
       kept.mains.push(mains.at(row));
       kept.subs.push(subs.at(row));
       if (isRanked) kept.ranks.push(ranks.at(row));
-      if (this.#keepsKeys) kept.bare.add(this.#keyOf(row));
+      // A view would hold a whole block of other keys.
+      if (this.#keepsKeys) kept.bare.add(Buffer.from(this.#rows.bare.at(row)));
     }
     this.#rows = kept;
     this.#byRank = undefined;

@@ -4,6 +4,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { limits } from "../limits.ts";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const { RangeRequest_SortTarget: SortTarget } = etcdserverpb;
@@ -30,7 +31,9 @@ const all = { key: "k", rangeEnd: "l" };
 
 test("chunks double while they are small and halve when they are large", () => {
   const sizes = (requestBytesMax: number): number[] =>
-    [...opened.store.rangeChunks(rangeOf(all), requestBytesMax)].map(({ kvs }) => kvs.length);
+    [...opened.store.rangeChunks(rangeOf(all), requestBytesMax)].map(
+      ({ kvs }) => recordsOf(kvs).length,
+    );
   expect(sizes(1e6)).toEqual([10, 20, 40, 30]);
   // Ten keys are about 650 bytes: within a half and the double of 600.
   expect(sizes(600)).toEqual(Array.from({ length: 10 }, () => 10));
@@ -39,16 +42,20 @@ test("chunks double while they are small and halve when they are large", () => {
 
 test("chunks of short keys stop growing", () => {
   for (let i = 0; i < 4 * limits.rangeStreamKeysMax; i++) opened.store.put(putOf(`k${i}`, ""));
-  const sizes = [...opened.store.rangeChunks(rangeOf(all), 1e6)].map(({ kvs }) => kvs.length);
+  const sizes = [...opened.store.rangeChunks(rangeOf(all), 1e6)].map(
+    ({ kvs }) => recordsOf(kvs).length,
+  );
   expect(Math.max(...sizes)).toBe(limits.rangeStreamKeysMax);
 });
 
 test("a chunk that was sized by small values ends early among large ones", () => {
   for (let i = 0; i < 30; i++) opened.store.put(putOf(`k${200 + i}`, "x".repeat(1024 ** 2)));
   const chunks = [...opened.store.rangeChunks(rangeOf(all), 1e6)];
-  const bytes = chunks.map(({ kvs }) => kvs.reduce((sum, { length }) => sum + length, 0));
+  const bytes = chunks.map(({ kvs }) =>
+    recordsOf(kvs).reduce((sum, { length }) => sum + length, 0),
+  );
   expect(Math.max(...bytes)).toBeLessThan(limits.responseReadBytes + 1024 ** 2);
-  expect(chunks.flatMap(({ kvs }) => kvs)).toHaveLength(130);
+  expect(chunks.flatMap(({ kvs }) => recordsOf(kvs))).toHaveLength(130);
 });
 
 test("only the last chunk has the revision, more and the count", () => {
@@ -57,7 +64,7 @@ test("only the last chunk has the revision, more and the count", () => {
     undefined,
     { revision: 101, more: true, count: 100 },
   ]);
-  expect(chunks.flatMap(({ kvs }) => kvs).length).toBe(30);
+  expect(chunks.flatMap(({ kvs }) => recordsOf(kvs)).length).toBe(30);
 });
 
 test("stays at the revision of its first chunk, whatever is written and compacted", async () => {
@@ -68,7 +75,7 @@ test("stays at the revision of its first chunk, whatever is written and compacte
   store.put(putOf("k500", "new"));
   const { done } = store.compact(store.currentRevision);
   const rest = [...chunks];
-  const kvs = [...(first.done ? [] : first.value.kvs), ...rest.flatMap((chunk) => chunk.kvs)];
+  const kvs = [first.value!, ...rest].flatMap((chunk) => recordsOf(chunk.kvs));
   expect(kvs.map((kv) => plain(kv).key)).toEqual(
     Array.from({ length: 100 }, (_, i) => `k${100 + i}`),
   );
@@ -125,14 +132,17 @@ test("counts, single keys, keys only and nothing", () => {
     ...store.rangeChunks(rangeOf(...request), 1e6),
   ];
   expect(run(all, { countOnly: true })).toEqual([
-    { kvs: [], last: { revision: 101, more: false, count: 100 } },
+    { kvs: undefined, last: { revision: 101, more: false, count: 100 } },
   ]);
-  expect(run({ key: "k107" })[0]!.kvs.map((kv) => plain(kv).key)).toEqual(["k107"]);
+  expect(recordsOf(run({ key: "k107" })[0]!.kvs).map((kv) => plain(kv).key)).toEqual(["k107"]);
   expect(run({ key: "z", rangeEnd: "\0" })).toEqual([
-    { kvs: [], last: { revision: 101, more: false, count: 0 } },
+    { kvs: undefined, last: { revision: 101, more: false, count: 0 } },
   ]);
   expect(run(all, { limit: -1 })).toHaveLength(1);
-  expect(plain(run(all, { keysOnly: true })[0]!.kvs[0]!)).toMatchObject({ value: "", version: 1 });
+  expect(plain(recordsOf(run(all, { keysOnly: true })[0]!.kvs)[0]!)).toMatchObject({
+    value: "",
+    version: 1,
+  });
 });
 
 test("a sort target without an order sorts the whole range, in one chunk", () => {
@@ -143,7 +153,11 @@ test("a sort target without an order sorts the whole range, in one chunk", () =>
   ];
   const [whole, ...more] = run(0);
   expect(more).toEqual([]);
-  expect(whole!.kvs.map((kv) => plain(kv).key).at(-1)).toBe("k105");
+  expect(
+    recordsOf(whole!.kvs)
+      .map((kv) => plain(kv).key)
+      .at(-1),
+  ).toBe("k105");
   expect(whole!.last).toEqual({ revision: last.revision, more: false, count: 100 });
   expect(run(30)[0]!.last).toEqual({ revision: last.revision, more: true, count: 100 });
 });

@@ -1,29 +1,27 @@
 import {
   apiError,
   etcdserverpb,
-  type RawKeyValue,
+  type RawBatch,
   type RawRangeResponse,
   type ResponseConsumer,
-  type UnreadList,
 } from "@kvorum/api";
 import { emptyRevision } from "../key-index/found-revision.ts";
 import type { KeyRange } from "../key-index/packed/key-tree.ts";
 import { keyAfter } from "../key-index/tree-index.ts";
 import { limits } from "../limits.ts";
-import { encodeIndexedKey } from "../record/key-value.ts";
+import { sizeOfIndexedKey, writeIndexedKey } from "../record/key-value.ts";
+import { WireRecords } from "../record/wire-records.ts";
 import { readableRevision, type StoreState, toKeyRange } from "../store-state.ts";
-import { BatchTimer } from "./batch-timer.ts";
-import { prefetchRange } from "./prefetch.ts";
 import { type RangeAt, RangeRead } from "./range.ts";
 import { hasRevisionFilters, isInKeyOrder } from "./range-options.ts";
 import { RecordList } from "./record-list.ts";
-import { endsBatch, portionOf, type ResponseBudget, responseBudget } from "./response-budget.ts";
+import { portionOf, type ResponseBudget, responseBudget } from "./response-budget.ts";
 import { runTimeSlice } from "./time-slices.ts";
 
 /** One message of a RangeStream. An empty chunk that is not the last only yields to other work. */
 export interface RangeChunk {
-  /** The caller may empty it; otherwise the generator keeps the records until the next chunk. */
-  readonly kvs: RawKeyValue[];
+  /** Undefined if the chunk is empty. */
+  readonly kvs: RawBatch | undefined;
   /** Only the last message has a header, more and count. */
   readonly last:
     | { readonly revision: number; readonly more: boolean; readonly count: number }
@@ -61,11 +59,15 @@ export function* rangeChunks(
     if (isWhole) {
       const when = { at, headerRevision: revision };
       const read = { request, when, budget: responseBudget(consumer), refuseIfLost };
-      const { kvs, unread, more, count } = yield* readWhole(state, read);
+      const { kvs, more, count } = yield* readWhole(state, read);
       // Counted only now, since a long read may be abandoned and retried.
       state.counters.ranges++;
-      if (unread !== undefined) yield* chunksOfList(kvs, unread, consumer);
-      yield { kvs: unread === undefined ? [...kvs] : [], last: { revision, more, count } };
+      const release = kvs.keep();
+      try {
+        yield* chunksOfList(kvs.batches(consumer), kvs.count, { revision, more, count });
+      } finally {
+        release();
+      }
       return;
     }
     state.counters.ranges++;
@@ -78,23 +80,21 @@ export function* rangeChunks(
   }
 }
 
+/** @param last goes with the last of the `count` records */
 function* chunksOfList(
-  kvs: readonly RawKeyValue[],
-  unread: UnreadList,
-  consumer: ResponseConsumer | undefined,
+  batches: Iterable<RawBatch>,
+  count: number,
+  last: RangeChunk["last"],
 ): Generator<RangeChunk, void, void> {
-  const release = unread.keep();
-  try {
-    if (kvs.length > 0) yield { kvs: [...kvs], last: undefined };
-    for (const later of unread.batches(consumer)) {
-      yield later.length > 0 ? { kvs: later, last: undefined } : DEFERRED;
-    }
-  } finally {
-    release();
+  let left = count;
+  for (const kvs of batches) {
+    left -= kvs.count;
+    yield kvs.count === 0 ? DEFERRED : { kvs, last: left === 0 ? last : undefined };
   }
+  if (count === 0) yield { kvs: undefined, last };
 }
 
-const DEFERRED: RangeChunk = { kvs: [], last: undefined, isPutOff: true };
+const DEFERRED: RangeChunk = { kvs: undefined, last: undefined, isPutOff: true };
 
 /** Yields only empty chunks, so it never waits for the client. */
 function* readWhole(
@@ -110,7 +110,7 @@ function* readWhole(
   const range = new RangeRead(state, options.request, options.when, { budget: options.budget });
   try {
     while (!(largeReads.admits(range) && runTimeSlice(clock, range))) {
-      yield { kvs: [], last: undefined };
+      yield { kvs: undefined, last: undefined };
       options.refuseIfLost();
     }
     return range.response();
@@ -136,83 +136,69 @@ function* chunksOf(
   let sent = 0;
   let chunkLimit = Math.min(limits.rangeStreamFirstKeys, limit);
   for (;;) {
-    const isScan = sent + chunkLimit > limits.rangeScanKeys;
-    const read = { at, request, keysMax: chunkLimit, consumer, isScan };
-    const chunk = readChunk(state, { start: from, end }, read);
-    sent += chunk.kvs.length;
-    if (chunk.next === undefined || sent === limit) {
-      const more = chunk.next !== undefined;
-      const rest = { start: chunk.next!, end };
+    const page = listPage(state, { start: from, end }, { at, request, chunkLimit, consumer });
+    const { count: listed, next } = page;
+    sent += listed;
+    if (next === undefined || sent === limit) {
+      const more = next !== undefined;
+      const rest = { start: next!, end };
       const count = more ? countOf(state, at, { whole: { start, end }, sent, rest }) : sent;
-      yield { kvs: chunk.kvs, last: { revision, more, count } };
+      yield* chunksOfList(page.batches, listed, { revision, more, count });
       return;
     }
-    from = chunk.next;
-    if (chunk.kvs.length === 0) {
-      yield DEFERRED;
-      continue;
-    }
-    // A chunk has fewer keys than requested if it hit its time or byte limit.
-    chunkLimit = chunk.kvs.length;
-    if (chunk.bytes < requestBytesMax / 2) chunkLimit *= 2;
-    else if (chunk.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
+    from = next;
+    // A page has fewer keys than requested if it hit its byte limit.
+    chunkLimit = listed;
+    if (page.bytes < requestBytesMax / 2) chunkLimit *= 2;
+    else if (page.bytes > requestBytesMax * 2) chunkLimit = Math.max(1, chunkLimit >>> 1);
     chunkLimit = Math.min(chunkLimit, limit - sent, limits.rangeStreamKeysMax);
-    yield { kvs: chunk.kvs, last: undefined };
+    yield* chunksOfList(page.batches, listed, undefined);
   }
 }
 
-interface StreamChunk {
-  readonly kvs: RawKeyValue[];
+/** The keys of one chunk, or of several if the time slice or the consumer cuts it. */
+interface Page {
+  readonly count: number;
   readonly bytes: number;
-  /** Where the next chunk begins; undefined when the range has no more keys. */
+  readonly batches: Iterable<RawBatch>;
+  /** Where the next page begins; undefined when the range has no more keys. */
   readonly next: string | undefined;
 }
 
-function readChunk(
+function listPage(
   state: StoreState,
   range: KeyRange,
   options: {
     readonly at: number;
     readonly request: etcdserverpb.RangeRequest;
-    readonly keysMax: number;
+    readonly chunkLimit: number;
     readonly consumer: ResponseConsumer | undefined;
-    readonly isScan: boolean;
   },
-): StreamChunk {
-  const { at, request, consumer, isScan } = options;
+): Page {
+  const { at, request, chunkLimit, consumer } = options;
   const bytesMax = portionOf(consumer, limits.responseReadBytes);
-  const defersLarge = consumer?.defersLarge && !request.keysOnly;
-  let { keysMax } = options;
-  const timer = new BatchTimer(state);
-  if (!request.keysOnly) prefetchRange(state, range, { at, keysMax });
-  const kvs = new RecordList(state);
-  let bytes = 0;
-  let lastKey = "";
+  const bare = new WireRecords(state.blocks);
+  const list = new RecordList(state, { at });
+  let lastKey: string | undefined;
   let next: string | undefined;
-  const found = emptyRevision();
   state.index.visit(range, at, found, (key, leaf, place) => {
-    if (kvs.length === keysMax) {
+    if (lastKey !== undefined) {
       next = keyAfter(lastKey);
       return false;
     }
-    if (defersLarge && endsBatch(consumer, kvs, state.records.sizes.of(found.main, found.sub))) {
-      next = key();
-      return false;
-    }
-    const bare = request.keysOnly ? encodeIndexedKey(leaf, place, found) : undefined;
-    if (bare !== undefined) kvs.push(bare);
-    bytes += (bare?.length ?? kvs.add(found.main, found.sub, isScan)) + KEY_VALUE_OVERHEAD_BYTES;
-    if (bytes >= bytesMax || timer.isOver(kvs, bytes)) keysMax = kvs.length;
-    if (kvs.length === keysMax) lastKey = key();
+    if (request.keysOnly) {
+      const start = bare.append(sizeOfIndexedKey(leaf, place, found), bare.length);
+      writeIndexedKey(leaf, place, found, bare.block, start);
+    } else list.add(found.main, found.sub);
+    const isFull = bare.length + list.listBytes >= bytesMax;
+    if (isFull || bare.count + list.count === chunkLimit) lastKey = key();
     return true;
   });
-  const chunk = { kvs: kvs.complete(), bytes, next };
-  timer.end();
-  return chunk;
+  const batches = bare.count > 0 ? [bare] : list.batches(consumer, limits.responseReadBytes);
+  return { count: bare.count + list.count, bytes: bare.length + list.listBytes, batches, next };
 }
 
-/** Tag and length of one KeyValue in a RangeResponse, about. */
-const KEY_VALUE_OVERHEAD_BYTES = 3;
+const found = emptyRevision();
 
 /** Counts the keys of the whole range, unless the previous page has cached the count. */
 function countOf(

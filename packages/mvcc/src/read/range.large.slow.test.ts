@@ -1,8 +1,9 @@
 import { etcdserverpb, type RawRangeResponse } from "@kvorum/api";
-import { varintSize } from "@kvorum/base";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { limits } from "../limits.ts";
+import { fieldBytes } from "../record/wire-records.ts";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { recordsOf, recordsOfAll } from "../testing/records-of.ts";
 import { op, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 import { withoutValue } from "./range-options.ts";
 import { SteppedSort } from "./stepped-sort.ts";
@@ -38,19 +39,19 @@ test.each([
   ["the last first", sent, { sortOrder: Order.DESCEND }],
   ["by value", sent, { sortOrder: Order.ASCEND, sortTarget: By.VALUE }],
   ["in a transaction", inTxn, {}],
-])("keys alone, %s: the later ones are packed", async (_name, ask, options) => {
+])("keys alone, %s: the later ones come in batches", async (_name, ask, options) => {
   const wanted = await whole(options);
-  const { kvs, unread, more, count } = await ask({ ...options, keysOnly: true });
-  expect(kvs.length).toBeLessThan(limits.responseReadBytes / 400);
-  const batches = [...unread!.batches()];
+  const { kvs, more, count } = await ask({ ...options, keysOnly: true });
+  expect(kvs.readyBytes).toBeLessThan(limits.responseReadBytes + 500);
+  expect(kvs.readyBytes + kvs.heldBytes).toBe(kvs.listBytes);
+  const batches = [...kvs.batches()];
   expect(batches.length).toBeGreaterThan(1);
-  const later = batches.flat();
-  const bare = wanted.kvs.map(withoutValue);
-  expect([...kvs, ...later].map(({ length }) => length)).toEqual(bare.map(({ length }) => length));
-  expect(Buffer.concat([...kvs, ...later]).equals(Buffer.concat(bare))).toBe(true);
-  const fieldBytes = later.map(({ length }) => 1 + varintSize(length) + length);
-  expect(unread!.listBytes).toBe(fieldBytes.reduce((sum, bytes) => sum + bytes));
-  expect([more, count, unread!.count]).toEqual([wanted.more, KEYS, later.length]);
+  const records = recordsOfAll(batches);
+  const bare = recordsOf(wanted.kvs).map(withoutValue);
+  expect(records.map(({ length }) => length)).toEqual(bare.map(({ length }) => length));
+  expect(Buffer.concat(records).equals(Buffer.concat(bare))).toBe(true);
+  expect(kvs.listBytes).toBe(records.reduce((sum, { length }) => sum + fieldBytes(length), 0));
+  expect([more, count, kvs.count]).toEqual([wanted.more, KEYS, records.length]);
 });
 
 test.each([
@@ -67,7 +68,9 @@ test.each([
     const sorted = step.mock.contexts.map((sort) => (sort as SteppedSort).items.length);
     step.mockRestore();
     expect(Math.max(0, ...sorted)).toBeLessThanOrEqual(limit + limits.sortRunRecords);
-    expect(Buffer.concat(kvs).equals(Buffer.concat(all.kvs.slice(0, limit)))).toBe(true);
+    expect(
+      Buffer.concat(recordsOf(kvs)).equals(Buffer.concat(recordsOf(all.kvs).slice(0, limit))),
+    ).toBe(true);
     expect([more, count]).toEqual([true, KEYS]);
   }
 });

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { TreeIndex } from "../key-index/tree-index.ts";
 import { limits } from "../limits.ts";
 import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserverpb;
@@ -30,7 +31,9 @@ function read(options: Partial<etcdserverpb.RangeRequest> = {}): RawRangeRespons
 }
 
 const keys = (response: RawRangeResponse): string =>
-  response.kvs.map((kv) => plain(kv).key).join("");
+  recordsOf(response.kvs)
+    .map((kv) => plain(kv).key)
+    .join("");
 
 describe("order", () => {
   test.each([
@@ -90,16 +93,16 @@ describe("keys_only", () => {
   const b = { key: "b", create: 4, mod: 4, version: 1, value: "", lease: 0n };
 
   test("comes from the index, without the lease", () => {
-    expect(plain(read({ keysOnly: true }).kvs[1]!)).toEqual(b);
+    expect(plain(recordsOf(read({ keysOnly: true }).kvs)[1]!)).toEqual(b);
     const one = opened.store.range(rangeOf({ key: "b" }, { keysOnly: true })) as RawRangeResponse;
-    expect(one.kvs.map(plain)).toEqual([b]);
+    expect(recordsOf(one.kvs).map(plain)).toEqual([b]);
   });
 
   test("comes from the records when they are sorted by value, with the lease", () => {
     const options = { keysOnly: true, sortTarget: By.VALUE };
-    expect(plain(read(options).kvs[0]!)).toEqual({ ...b, lease: 9n });
+    expect(plain(recordsOf(read(options).kvs)[0]!)).toEqual({ ...b, lease: 9n });
     const one = opened.store.range(rangeOf({ key: "b" }, options)) as RawRangeResponse;
-    expect(one.kvs.map(plain)).toEqual([{ ...b, lease: 9n }]);
+    expect(recordsOf(one.kvs).map(plain)).toEqual([{ ...b, lease: 9n }]);
   });
 });
 
@@ -144,8 +147,8 @@ describe("a long range", () => {
     expect(pending).toBeInstanceOf(Promise);
     const { kvs, count } = await pending;
     const wanted = options.limit ?? (options.minModRevision === undefined ? total : total - 98);
-    expect([kvs.length, count]).toEqual([wanted, total]);
-    const decoded = kvs.map(plain);
+    expect([recordsOf(kvs).length, count]).toEqual([wanted, total]);
+    const decoded = recordsOf(kvs).map(plain);
     if (options.sortTarget === By.MOD) expect(decoded[0]!.mod).toBe(total + 1);
     else if (options.sortTarget === By.VALUE) {
       const values = decoded.map(({ value }) => value);
@@ -181,7 +184,7 @@ describe("a listing in pages", () => {
       pages.push(page);
       if (!page.more) return pages;
       if (revision === 0) revision = page.revision;
-      key = `${plain(page.kvs.at(-1)!).key}\0`;
+      key = `${plain(recordsOf(page.kvs).at(-1)!).key}\0`;
       store.put(putOf("p999", "new"));
       store.deleteRange(deleteOf({ key: "p148" }));
     }
@@ -191,7 +194,7 @@ describe("a listing in pages", () => {
     const listed = await fill();
     const pages = await list(listed);
     expect(pages.map(({ count }) => count)).toEqual([50, 43, 36, 29, 22, 15, 8, 1]);
-    expect(pages.flatMap(({ kvs }) => kvs)).toHaveLength(KEYS);
+    expect(pages.flatMap(({ kvs }) => recordsOf(kvs))).toHaveLength(KEYS);
     listed.close();
   });
 

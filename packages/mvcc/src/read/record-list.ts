@@ -1,81 +1,235 @@
-import type { RawKeyValue } from "@kvorum/api";
+import { apiError, type RawKeyValue, type ResponseConsumer } from "@kvorum/api";
+import { assert } from "@kvorum/base";
+import type { RevisionSet } from "../compaction/revision-set.ts";
+import { emptyRevision } from "../key-index/found-revision.ts";
+import { NumberList } from "../key-index/packed/number-list.ts";
 import { limits } from "../limits.ts";
+import type { SavedRecords } from "../pins.ts";
 import { storedBytes } from "../record/revision-key.ts";
-import { LARGE_BYTES } from "../record/slab.ts";
+import { fieldBytes, WireRecords } from "../record/wire-records.ts";
 import type { StoreState } from "../store-state.ts";
-import type { Revision } from "../types.ts";
+import type { Revision, UnreadKeyValues } from "../types.ts";
+import { BatchReader } from "./batch-reader.ts";
+import { prefetchRevisions } from "./prefetch.ts";
+import { chargeBudget, fitsBudget, portionOf, type ResponseBudget } from "./response-budget.ts";
+
+export interface RecordListOptions {
+  /** The revision that is read. */
+  readonly at: number;
+  /** The budget of a response that consumes the records once. */
+  readonly budget?: ResponseBudget;
+  /** One of `LIST_TAG`; that of a range if absent. */
+  readonly tag?: number;
+}
 
 /**
- * Collects records in the order of a response. If the engine has `getMany`, those that are not in
- * memory are read in batches. Their lengths are known without a read, so the caller can keep to a
- * budget meanwhile. It must call `complete` before it yields, since a compaction may delete them.
+ * The records of a response, known by revision and length. They become wire bytes in batches, as the
+ * client consumes them. So a response needs memory for its keys, but not for its values.
+ *
+ *     add ... --> readAhead (the first batch, in the walk's time slices) --> batches
  */
-export class RecordList {
-  /** Bytes of the records that came from the engine, or will. */
-  engineBytes = 0;
+export class RecordList implements UnreadKeyValues {
+  count = 0;
+  listBytes = 0;
   readonly #state: StoreState;
-  readonly #records: RawKeyValue[] = [];
-  #missing: Missing[] = [];
+  readonly #at: number;
+  readonly #budget: ResponseBudget | undefined;
+  readonly #tag: number | undefined;
+  readonly #mains = new NumberList();
+  readonly #subs = new NumberList();
+  readonly #lengths = new NumberList();
+  /** The index of the first record that is not read yet. */
+  #next = 0;
+  #ready: WireRecords | undefined;
+  /** Records read before a compaction deleted them, by index in this list. */
+  #saved: Map<number, RawKeyValue> | undefined;
 
-  constructor(state: StoreState) {
+  constructor(state: StoreState, { at, budget, tag }: RecordListOptions) {
     this.#state = state;
+    // A transaction may overwrite what it read. A compaction at its revision then deletes that.
+    this.#at = Math.min(at, state.currentRevision);
+    this.#budget = budget;
+    this.#tag = tag;
   }
 
-  get length(): number {
-    return this.#records.length;
+  get readyBytes(): number {
+    return this.#ready?.length ?? 0;
   }
 
-  /** Appends a record that the caller already has. */
-  push(record: RawKeyValue): void {
-    this.#records.push(record);
+  /** What is on the heap counts several times. */
+  get heldBytes(): number {
+    if (this.#next === this.count) return 0;
+    const { unreadListBytes, unreadRecordBytes, heapWeight } = limits;
+    const onHeap = unreadListBytes + this.#mains.lengthOnHeap * unreadRecordBytes;
+    return this.count * unreadRecordBytes + onHeap * (heapWeight - 1);
+  }
+
+  /** The record of a put that the index names. @returns its length */
+  add(main: number, sub: number): number {
+    const length = this.#state.records.sizes.of(main, sub) - storedBytes(0, false);
+    assert(length >= 0, "an indexed record has a size");
+    this.#mains.push(main);
+    this.#subs.push(sub);
+    this.#lengths.push(length);
+    this.count++;
+    this.listBytes += fieldBytes(length);
+    return length;
+  }
+
+  addKey(key: string): number | undefined {
+    const { index, compactRevision } = this.#state;
+    if (this.#at < compactRevision || !index.find(key, this.#at, found)) return undefined;
+    return this.add(found.main, found.sub);
+  }
+
+  /** Reads what was added into the first batch, within the budget. @throws as `RecordReader` */
+  readAhead(): void {
+    const budget = this.#budget!;
+    let end = this.#next;
+    let bytes = 0;
+    for (; end < this.count && fitsBudget(budget, this.#lengths.at(end)); end++) {
+      const size = fieldBytes(this.#lengths.at(end));
+      chargeBudget(budget, size);
+      bytes += size;
+    }
+    if (bytes === 0) return;
+    this.#ready ??= new WireRecords(this.#state.blocks, this.#tag);
+    // Blocks double while the walk goes on.
+    this.#read(this.#ready, { end, bytes: Math.max(bytes, this.#ready.length) });
+  }
+
+  takeReady(): WireRecords {
+    const ready = this.#ready!;
+    this.#ready = undefined;
+    return ready;
+  }
+
+  keep(): () => void {
+    const { pins } = this.#state;
+    const { release } = pins.lend(this.#at);
+    const saver = (dead: RevisionSet, saved: SavedRecords) => this.#save(dead, saved);
+    pins.savers.add(saver);
+    return () => {
+      pins.savers.delete(saver);
+      release();
+    };
+  }
+
+  /** @param bytesMax replaces the usual size of a batch */
+  *batches(consumer?: ResponseConsumer, bytesMax?: number): Generator<WireRecords, void, void> {
+    if (this.#ready !== undefined) yield this.takeReady();
+    // Each watcher of a long revision goes through the same list, which has no budget.
+    for (let next = this.#budget === undefined ? 0 : this.#next; next < this.count;) {
+      const usualBytes = this.#state.records.isCold ? limits.coldBatchBytes : limits.batchBytes;
+      this.#next = next;
+      const batch = this.#readBatch(bytesMax ?? usualBytes, consumer);
+      next = this.#next;
+      yield batch;
+    }
   }
 
   /**
-   * Appends the record of a put that the index names.
-   * @param isScan see `ValueCache`
-   * @returns its length
-   * @throws as `RecordReader.read`
+   * Reads the next records for one time slice: `bytesMax` or the consumer's allowance, and at least
+   * one record. A large record that the consumer defers begins a batch, or leaves it empty.
    */
-  add(main: number, sub: number, isScan: boolean): number {
-    const { reader, records } = this.#state;
-    let record = reader.find(main, sub, isScan);
-    if (record === undefined) {
-      const length = records.readsMany ? records.sizes.of(main, sub) - KEY_BYTES : 0;
-      // The cache doesn't copy a large record, which would then keep its whole batch in memory.
-      if (length > 0 && length <= LARGE_BYTES) {
-        this.#addMissing({ main, sub, isScan, position: this.length });
-        this.engineBytes += length;
-        return length;
-      }
-      record = reader.readMissing(main, sub, isScan);
-      this.engineBytes += record.length;
+  #readBatch(bytesMax: number, consumer: ResponseConsumer | undefined): WireRecords {
+    const { pins, clock, timeBudget, blocks } = this.#state;
+    if (pins.isClosed) throw apiError("timeout");
+    const portionBytes = portionOf(consumer, bytesMax);
+    const defersLarge = consumer?.defersLarge;
+    let end = this.#next;
+    let bytes = 0;
+    for (; end < this.count; end++) {
+      const length = this.#lengths.at(end);
+      if (bytes > 0 && bytes + fieldBytes(length) > portionBytes) break;
+      const isDeferred = defersLarge && length > limits.largeRecordBytes;
+      if (isDeferred && (bytes > 0 || consumer.admitsLarge?.(length) === false)) break;
+      bytes += fieldBytes(length);
     }
-    this.#records.push(record);
-    return record.length;
+    const batch = new WireRecords(blocks, this.#tag);
+    const startMs = clock.nowMs();
+    this.#read(batch, { end, bytes, startMs });
+    timeBudget.notePiece(startMs);
+    return batch;
   }
 
-  /** Reads what is missing. @returns all records so far @throws as `RecordReader.read` */
-  complete(): RawKeyValue[] {
-    const missing = this.#missing;
-    if (missing.length === 0) return this.#records;
-    const read = this.#state.reader.readAllMissing(missing);
-    for (let i = 0; i < missing.length; i++) this.#records[missing[i]!.position] = read[i]!;
-    this.#missing = [];
-    return this.#records;
+  /** Reads up to the record `end`. With a start time, it stops when the time slice is over. */
+  #read(batch: WireRecords, part: { end: number; bytes: number; startMs?: number }): void {
+    const state = this.#state;
+    const { end, startMs } = part;
+    const endBytes = batch.length + part.bytes;
+    const mayBeGone = this.#at < state.compactRevision;
+    const reader = new BatchReader(state, batch);
+    for (let fetchedEnd = 0; this.#next < end;) {
+      const i = this.#next++;
+      const [main, sub, length] = [this.#mains.at(i), this.#subs.at(i), this.#lengths.at(i)];
+      const saved = this.#saved?.get(i);
+      if (mayBeGone && !saved && state.records.sizes.of(main, sub) === 0)
+        throw apiError("compacted");
+      if (i >= fetchedEnd && state.records.isCold) fetchedEnd = this.#prefetch(i, end);
+      if (saved === undefined) reader.read(main, sub, length, endBytes - batch.length);
+      else {
+        const at = batch.append(length, endBytes - batch.length);
+        batch.block.set(saved, at);
+      }
+      if (startMs !== undefined && this.#isSliceOver(batch, length, startMs)) break;
+    }
+    reader.complete();
   }
 
-  #addMissing(missing: Missing): void {
-    this.#records.push(UNREAD);
-    if (this.#missing.push(missing) === limits.engineBatchRecords) this.complete();
+  /** Looks at the clock only every few records or kilobytes. */
+  #isSliceOver(batch: WireRecords, lastLength: number, startMs: number): boolean {
+    const { clock, records, timeBudget } = this.#state;
+    const isDue = batch.count % limits.rangeStallRecords === 0;
+    if (!isDue && batch.length % limits.sharedBatch.lookBytes > lastLength) return false;
+    // Short batches would fetch few records from the disk together.
+    const mayYield = batch.length >= limits.sharedBatch.bytesMin && !records.isCold;
+    const tookMs = clock.nowMs() - startMs;
+    return tookMs >= limits.rangeStallMs || (mayYield && tookMs >= timeBudget.ms);
+  }
+
+  /**
+   * Prefetches only what the batch needs: with many responses, more would be evicted unread.
+   * @returns the index of the first record that was not prefetched
+   */
+  #prefetch(from: number, batchEnd: number): number {
+    const length = Math.min(batchEnd - from, limits.readAheadRecords);
+    const revisions = Array.from({ length }, (_, i) => this.#revisionAt(from + i));
+    if (this.count > 1) prefetchRevisions(this.#state, revisions);
+    return from + length;
+  }
+
+  #revisionAt(index: number): Revision {
+    return { main: this.#mains.at(index), sub: this.#subs.at(index) };
+  }
+
+  /**
+   * Saves dead records, so that a compaction breaks no response that fits its budget. A longer one
+   * may add as much as the caches and the write buffer hold, which all responses share.
+   */
+  *#save(dead: RevisionSet, shared: SavedRecords): Generator<void, void, void> {
+    const { reader, records, compactRevision } = this.#state;
+    const budget = this.#budget;
+    if (budget === undefined || this.#at >= compactRevision) return;
+    const sharedBytesMax = reader.bytesMax + records.bufferedBytesMax;
+    if (this.listBytes > limits.responseReadBytes + sharedBytesMax) return;
+    for (let i = this.#next; i < this.count; i++) {
+      const { main, sub } = this.#revisionAt(i);
+      const isDead = dead.hasPut(main, sub) && !this.#saved?.has(i);
+      if (isDead) {
+        const name = `${main}.${sub}`;
+        if (!shared.records.has(name)) {
+          if (budget.sparedBytes > 0) budget.sparedBytes -= this.#lengths.at(i);
+          else if (shared.bytes < sharedBytesMax) shared.bytes += this.#lengths.at(i);
+          else return;
+          shared.records.set(name, reader.readOnce(main, sub));
+        }
+        this.#saved ??= new Map();
+        this.#saved.set(i, shared.records.get(name)!);
+      }
+      if (isDead || i % limits.indexCompactionUnits === 0) yield;
+    }
   }
 }
 
-interface Missing extends Revision {
-  readonly isScan: boolean;
-  /** Its index in the list. */
-  readonly position: number;
-}
-
-const KEY_BYTES = storedBytes(0, false);
-/** Stands in for a missing record until its batch is read. */
-const UNREAD = new Uint8Array(0);
+const found = emptyRevision();

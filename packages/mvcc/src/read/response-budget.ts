@@ -1,14 +1,13 @@
 import type { ResponseConsumer } from "@kvorum/api";
 import { limits } from "../limits.ts";
-import type { StoreState } from "../store-state.ts";
 
-/** The byte budget for records that one response reads up front. Later records stay unread. */
+/** The byte budget for records that one response reads ahead of its client. */
 export interface ResponseBudget {
   bytesLeft: number;
   /** The consumer's remaining byte allowance; undefined means the whole budget. */
   allowanceLeft?: number | undefined;
   /** The budget left when the allowance ran out, used to save records from a compaction. */
-  sparedBytes?: number;
+  sparedBytes: number;
   /** The allowance ends before a large record. */
   readonly defersLarge?: boolean | undefined;
 }
@@ -23,31 +22,12 @@ export function responseBudget(consumer: ResponseConsumer | undefined): Response
   };
 }
 
-/** Whether to read this record now. Once false, it is false for all that follow. */
-export function fitsResponseBudget(
-  state: StoreState,
-  budget: ResponseBudget,
-  main: number,
-  sub: number,
-): boolean {
+/** Whether to read a record of this length now. Once false, it is false for all that follow. */
+export function fitsBudget(budget: ResponseBudget, length: number): boolean {
   if (budget.bytesLeft <= 0) return false;
-  if (!budget.defersLarge || state.records.sizes.of(main, sub) <= limits.largeRecordBytes)
-    return true;
+  if (!budget.defersLarge || length <= limits.largeRecordBytes) return true;
   endAllowance(budget);
   return false;
-}
-
-/**
- * Whether a batch ends before a record of this size, if the consumer defers large records. A large
- * record starts a new batch once the consumer admits it.
- */
-export function endsBatch(
-  consumer: ResponseConsumer,
-  batch: { readonly length: number },
-  bytes: number,
-): boolean {
-  if (bytes <= limits.largeRecordBytes) return false;
-  return batch.length > 0 || consumer.admitsLarge?.(bytes) === false;
 }
 
 /** Charges a record that was read to the budget. */
@@ -59,7 +39,7 @@ export function chargeBudget(budget: ResponseBudget, bytes: number): void {
 }
 
 function endAllowance(budget: ResponseBudget): void {
-  budget.sparedBytes = budget.bytesLeft;
+  budget.sparedBytes += budget.bytesLeft;
   budget.bytesLeft = 0;
 }
 

@@ -1,6 +1,8 @@
+import type { RawRangeResponse } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { openStore } from "../testing/open-store.ts";
+import { listed, recordsOf, recordsOfAll } from "../testing/records-of.ts";
 import { op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 const ALL = { key: "k", rangeEnd: "l" };
@@ -36,7 +38,9 @@ test("a page is read in short slices, at the revision at which it began", async 
   const page = store.range(rangeOf(ALL), SHARING);
   store.put(putOf("k99", "later"));
   const { kvs, revision } = await page;
-  expect([kvs.length, revision, plain(kvs.at(-1)!).version]).toEqual([500, 501, 1]);
+  expect([recordsOf(kvs).length, revision, plain(recordsOf(kvs).at(-1)!).version]).toEqual([
+    500, 501, 1,
+  ]);
   expect(new Set(turns)).toEqual(new Set([10]));
 });
 
@@ -73,26 +77,25 @@ test.each([0, 1, 2, 3, 4])("slices change no response with sort target %i", asyn
       { countOnly: true },
     ]) {
       const request = rangeOf(ALL, { sortTarget, sortOrder, ...more });
-      const whole = await store.range(request);
-      expect(await store.range(request, SHARING)).toEqual(whole);
+      const whole = listed(await store.range(request));
+      expect(listed(await store.range(request, SHARING))).toEqual(whole);
       const { responses } = await store.readTxn(txnOf([op.range(request)]), SHARING);
-      expect(responses).toEqual([whole]);
+      expect((responses as RawRangeResponse[]).map(listed)).toEqual([whole]);
     }
   }
 });
 
 test.each([
-  { isCold: false, chunk: 14, batch: 14 },
-  { isCold: true, chunk: 40, batch: 53 },
+  { isCold: false, chunk: 14, batch: 13 },
+  { isCold: true, chunk: 40, batch: 52 },
 ])(
   "chunks and batches end with their time slice, unless cold: $isCold",
   async ({ isCold, chunk, batch }) => {
     const { store, buffered } = await slowStore({ valueBytes: 20_000 });
     vi.spyOn(buffered, "isCold", "get").mockReturnValue(isCold);
     const chunks = [...store.rangeChunks(rangeOf(ALL), 1_500_000)].map(({ kvs }) => kvs);
-    const { kvs, unread } = await store.range(rangeOf(ALL), SHARING);
-    const batches = [...unread!.batches()];
-    expect([chunks[5]!.length, batches[0]!.length]).toEqual([chunk, batch]);
-    expect([chunks.flat().length, kvs.length + batches.flat().length]).toEqual([500, 500]);
+    const batches = [...(await store.range(rangeOf(ALL), SHARING)).kvs.batches()];
+    expect([chunks[5]!.count, batches[1]!.count]).toEqual([chunk, batch]);
+    expect([chunks.flatMap(recordsOf).length, recordsOfAll(batches).length]).toEqual([500, 500]);
   },
 );

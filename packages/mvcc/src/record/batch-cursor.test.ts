@@ -3,6 +3,7 @@ import { utf8 } from "@kvorum/base";
 import { expect, test } from "vitest";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
 import { packedBackend } from "../testing/packed-backend.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 import { BatchCursor } from "./batch-cursor.ts";
 import { encodeRevisionKey } from "./revision-key.ts";
@@ -53,7 +54,7 @@ async function observed(disk: MemoryDisk, isPacked: boolean): Promise<unknown> {
   const before = [await store.hashKv(0), await store.hash(), await buffered.entries("lease")];
   await store.compact(60).done;
   const after = [await store.hashKv(0), await store.hash(), store.compactionHashes()];
-  const kvs = (await store.range(rangeOf({ key: "\0", rangeEnd: "\0" }))).kvs.map(plain);
+  const kvs = recordsOf((await store.range(rangeOf({ key: "\0", rangeEnd: "\0" }))).kvs).map(plain);
   await opened.close();
   return { past, before, after, kvs };
 }

@@ -42,12 +42,30 @@ export function encodeKeyValue(fields: KeyValueFields, slab?: Slab): Buffer {
  * @returns a copy that the caller owns
  */
 export function encodeIndexedKey(leaf: KeyLeaf, place: number, found: FoundRevision): Buffer {
-  const { created, main, version } = found;
+  const bytes = Buffer.allocUnsafe(sizeOfIndexedKey(leaf, place, found));
+  writeIndexedKey(leaf, place, found, bytes, 0);
+  return bytes;
+}
+
+/** Bytes that `writeIndexedKey` writes. */
+export function sizeOfIndexedKey(leaf: KeyLeaf, place: number, found: FoundRevision): number {
   const keyBytes = leaf.keyLengthAt(place);
-  const numberBytes = varintSize(created) + varintSize(main) + varintSize(version);
-  const bytes = Buffer.allocUnsafe(4 + varintSize(keyBytes) + keyBytes + numberBytes);
-  bytes[0] = TAG_KEY;
-  let at = writeVarint(bytes, 1, keyBytes);
+  const numberBytes =
+    varintSize(found.created) + varintSize(found.main) + varintSize(found.version);
+  return 4 + varintSize(keyBytes) + keyBytes + numberBytes;
+}
+
+/** As `encodeIndexedKey`, at `start` of `bytes`. */
+export function writeIndexedKey(
+  leaf: KeyLeaf,
+  place: number,
+  { created, main, version }: FoundRevision,
+  bytes: Buffer,
+  start: number,
+): void {
+  const keyBytes = leaf.keyLengthAt(place);
+  bytes[start] = TAG_KEY;
+  let at = writeVarint(bytes, start + 1, keyBytes);
   leaf.writeKey(place, bytes, at);
   at += keyBytes;
   bytes[at] = TAG_CREATE_REVISION;
@@ -56,7 +74,6 @@ export function encodeIndexedKey(leaf: KeyLeaf, place: number, found: FoundRevis
   at = writeVarint(bytes, at + 1, main);
   bytes[at] = TAG_VERSION;
   writeVarint(bytes, at + 1, version);
-  return bytes;
 }
 
 /** Bytes that `writeKeyValue` writes. */

@@ -2,7 +2,7 @@ import { createPrng } from "@kvorum/base";
 import { testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { limits } from "../limits.ts";
-import { RecordArena, SlabPool } from "./record-arena.ts";
+import { copyOf, RecordArena, SlabPool } from "./record-arena.ts";
 
 /** @returns the address */
 function write(arena: RecordArena, record: Uint8Array): number {
@@ -32,7 +32,7 @@ test("holds every record where it was written, also when its slabs were used bef
     const check = () => {
       for (const [i, address] of addresses.entries()) {
         // Not `toEqual`, which takes a minute for so many bytes.
-        expect(arena.copy(address).equals(records[i]!)).toBe(true);
+        expect(copyOf(arena.place(address)).equals(records[i]!)).toBe(true);
         expect(arena.view(address).equals(records[i]!)).toBe(true);
       }
     };
@@ -49,11 +49,11 @@ test("gives slabs back for the next records, a largely empty one at once", () =>
   const small = write(arena, Buffer.from("small"));
   const slab = arena.place(small).bytes;
   arena.settle();
-  expect(arena.copy(small)).toEqual(Buffer.from("small"));
+  expect(copyOf(arena.place(small))).toEqual(Buffer.from("small"));
   expect(arena.place(small).bytes.length).toBeLessThan(64);
   const next = new RecordArena(pool);
   expect(next.place(write(next, Buffer.from("next"))).bytes).toBe(slab);
-  expect(arena.copy(small)).toEqual(Buffer.from("small"));
+  expect(copyOf(arena.place(small))).toEqual(Buffer.from("small"));
   next.release();
   expect(pool.take().bytes).toBe(slab);
   expect(pool.take().bytes).not.toBe(slab);
@@ -66,7 +66,10 @@ test("holds more long records than an address of 32 bits can name", () => {
   const long = Buffer.alloc(9_000, "long");
   const last = write(arena, long);
   expect(last).toBeGreaterThan(2 ** 32);
-  expect([arena.copy(first), arena.copy(last)]).toEqual([Buffer.from("first"), long]);
+  expect([copyOf(arena.place(first)), copyOf(arena.place(last))]).toEqual([
+    Buffer.from("first"),
+    long,
+  ]);
 });
 
 test("lasting copies stand together, whatever else is allocated between them", () => {

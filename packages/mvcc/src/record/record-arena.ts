@@ -2,13 +2,16 @@ import { limits } from "../limits.ts";
 import { RecordBlocks } from "./record-blocks.ts";
 import { Slab as CopySlab, MAPPED_BYTES } from "./slab.ts";
 
-/** The location of a record: `bytes[start, end)`. `words` is a view of the same memory. */
-export interface RecordLocation {
+/** A record as `bytes[start, end)`. */
+export interface RecordBytes {
   bytes: Buffer;
-  words: Int32Array;
-  /** A multiple of 4. */
   start: number;
   end: number;
+}
+
+/** A record in an arena. `start` is a multiple of 4, and `words` a view of the same memory. */
+export interface RecordLocation extends RecordBytes {
+  words: Int32Array;
 }
 
 interface Slab {
@@ -77,16 +80,8 @@ export class RecordArena {
     return bytes.subarray(start, end);
   }
 
-  /** A copy that the caller owns. */
-  copy(address: number): Buffer {
-    const { bytes, start, end } = this.place(address);
-    const copy = Buffer.allocUnsafe(end - start);
-    bytes.copy(copy, 0, start, end);
-    return copy;
-  }
-
   /**
-   * As `copy`, for a record kept as long as the arena: a copy in Node's buffer pool would keep the
+   * As `copyOf`, for a record kept as long as the arena: a copy in Node's buffer pool would keep the
    * whole pool alive.
    */
   lastingCopy(address: number): Buffer {
@@ -112,6 +107,13 @@ export class RecordArena {
     this.#slabs.length = 0;
     this.#used = SLAB_BYTES;
   }
+}
+
+/** A copy that the caller owns. */
+export function copyOf({ bytes, start, end }: RecordBytes): Buffer {
+  const copy = Buffer.allocUnsafe(end - start);
+  bytes.copy(copy, 0, start, end);
+  return copy;
 }
 
 /** A pool of a few megabytes of spare slabs. */

@@ -9,6 +9,7 @@ import {
   type OpenStoreOptions,
   openStore,
 } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { plain, putOf, rangeOf } from "../testing/requests.ts";
 
 interface Written {
@@ -51,7 +52,7 @@ async function openOver(
 
 const all = { key: "\0", rangeEnd: "\0" };
 const seen = async ({ store }: OpenedStore, revision = 0) =>
-  (await store.range(rangeOf(all, { revision }))).kvs.map(plain);
+  recordsOf((await store.range(rangeOf(all, { revision }))).kvs).map(plain);
 
 test("versions and creations before a compaction are those of the oldest record left", async () => {
   const opened = await openOver([
@@ -61,7 +62,7 @@ test("versions and creations before a compaction are those of the oldest record 
   ]);
   const { store } = opened;
   const keysOnly = await store.range(rangeOf(all, { keysOnly: true, revision: 8 }));
-  expect(keysOnly.kvs.map(plain)).toMatchObject([
+  expect(recordsOf(keysOnly.kvs).map(plain)).toMatchObject([
     { key: "a", create: 3, mod: 7, version: 4 },
     { key: "b", create: 8, mod: 8, version: 1 },
   ]);

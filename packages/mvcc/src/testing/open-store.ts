@@ -79,6 +79,7 @@ export interface OpenStoreOptions {
   readonly disk?: MemoryDisk;
   readonly leases?: FakeLeases;
   readonly hasGetMany?: boolean;
+  readonly hasCheapReads?: boolean;
   readonly buffer?: Partial<BufferedBackendOptions>;
   readonly store?: Partial<StoreOptions>;
 }
@@ -96,6 +97,7 @@ export async function openStore(options: OpenStoreOptions = {}): Promise<OpenedS
   const disk = options.disk ?? new MemoryDisk();
   const backend: FastBackend = await createMemoryEngine({ disk }).open({ directory: "/store" });
   if (options.hasGetMany) backend.getMany = (keys) => keys.map((key) => backend.get("key", key));
+  if (options.hasCheapReads) Object.assign(backend, { hasCheapReads: true });
   const onFault = (error: unknown): void => {
     throw error;
   };

@@ -4,6 +4,7 @@ import { testSeed } from "@kvorum/base/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { unpacked } from "../events/packed-deletions.ts";
 import { type FakeLeases, type OpenedStore, openStore } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, op, plain, plainEvent, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 /** Enough for an index of many nodes. */
@@ -64,7 +65,7 @@ test("deletes every key of an index of many nodes, as one revision", async () =>
     })),
   );
   const old = await read(opened, before);
-  expect(old.kvs.map((kv) => [plain(kv).key, plain(kv).value])).toEqual([...values]);
+  expect(recordsOf(old.kvs).map((kv) => [plain(kv).key, plain(kv).value])).toEqual([...values]);
 });
 
 test("leaves the keys before and behind the range, also after a restart", async () => {
@@ -82,7 +83,7 @@ test("leaves the keys before and behind the range, also after a restart", async 
       opened = await openStore({ disk });
     }
     const { kvs } = await read(opened);
-    expect(kvs.map((kv) => [plain(kv).key, plain(kv).value])).toEqual(kept);
+    expect(recordsOf(kvs).map((kv) => [plain(kv).key, plain(kv).value])).toEqual(kept);
     expect(opened.store.stat().keys).toBe(kept.length);
   }
   expect((await opened.store.hashKv(0)).hash).toBe(hash);
@@ -102,5 +103,5 @@ test("deletions of one transaction share its subs, and see each other", async ()
   expect(subs).toEqual(Array.from({ length: values.size + 2 }, (_, sub) => sub));
   await store.compact(store.currentRevision).done;
   store.put(putOf("k00001", "back"));
-  expect((await read(opened)).kvs.map((kv) => plain(kv).version)).toEqual([1]);
+  expect(recordsOf((await read(opened)).kvs).map((kv) => plain(kv).version)).toEqual([1]);
 });

@@ -2,6 +2,7 @@ import type { etcdserverpb, RawDeleteRangeResponse } from "@kvorum/api";
 import { bytesToLatin1, type MainRevision } from "@kvorum/base";
 import type { KeyRange } from "../key-index/packed/key-tree.ts";
 import { limits } from "../limits.ts";
+import { LIST_TAG } from "../record/wire-records.ts";
 import { type StoreState, toKeyRange } from "../store-state.ts";
 import type { Revision } from "../types.ts";
 import { PreviousRecords } from "./previous-records.ts";
@@ -28,7 +29,7 @@ export class RangeDeletion implements SteppedWrite<RawDeleteRangeResponse> {
     this.#request = request;
     this.#changesBefore = transaction.changes;
     if (request.prevKv && transaction.isAwaited) {
-      this.#previous = new PreviousRecords(state, transaction.budget);
+      this.#previous = new PreviousRecords(state, transaction.budget, LIST_TAG.prevKvs);
     }
   }
 

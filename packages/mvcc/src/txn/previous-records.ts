@@ -1,8 +1,8 @@
 import type { RawKeyValue } from "@kvorum/api";
 import { limits } from "../limits.ts";
 import { prefetchRevisions } from "../read/prefetch.ts";
-import { chargeBudget, fitsResponseBudget, type ResponseBudget } from "../read/response-budget.ts";
-import { UnreadRecords } from "../read/unread-records.ts";
+import { RecordList } from "../read/record-list.ts";
+import { chargeBudget, fitsBudget, type ResponseBudget } from "../read/response-budget.ts";
 import type { StoreState } from "../store-state.ts";
 import type { Revision } from "../types.ts";
 
@@ -10,11 +10,13 @@ import type { Revision } from "../types.ts";
 export class PreviousRecords {
   readonly prevKvs: RawKeyValue[] = [];
   /** What follows `prevKvs`. */
-  unread: UnreadRecords | undefined;
+  unread: RecordList | undefined;
   readonly #state: StoreState;
   readonly #budget: ResponseBudget;
+  readonly #tag: number | undefined;
 
-  constructor(state: StoreState, budget: ResponseBudget) {
+  constructor(state: StoreState, budget: ResponseBudget, tag?: number) {
+    this.#tag = tag;
     this.#state = state;
     this.#budget = budget;
   }
@@ -22,14 +24,18 @@ export class PreviousRecords {
   /**
    * Reads as many records as the response's budget allows, in groups and without caching them. The
    * remainder is listed as unread.
-   * @throws as `RecordReader.read`
+   * @throws as `RecordReader`
    */
   add(revisions: readonly Revision[]): this {
     const [state, budget] = [this.#state, this.#budget];
     for (let i = 0; i < revisions.length; i++) {
       const { main, sub } = revisions[i]!;
-      if (!fitsResponseBudget(state, budget, main, sub)) {
-        this.unread ??= new UnreadRecords(state, state.currentRevision, budget);
+      if (!fitsBudget(budget, state.records.sizes.of(main, sub))) {
+        this.unread ??= new RecordList(state, {
+          at: state.currentRevision,
+          budget,
+          tag: this.#tag,
+        });
         this.unread.add(main, sub);
         continue;
       }

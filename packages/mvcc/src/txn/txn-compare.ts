@@ -62,7 +62,7 @@ export class Compares {
 /** Evaluates the compare of a single key at the current revision. */
 function holdsForNewest(state: StoreState, compare: etcdserverpb.Compare): boolean {
   if (!findNewest(state, compare.key, found)) return holdsForMissing(compare);
-  return isSatisfiedBy(compare, orderOfFound(state, compare, false));
+  return isSatisfiedBy(compare, orderOfFound(state, compare));
 }
 
 /**
@@ -75,7 +75,7 @@ class CompareRead implements SteppedRead<boolean> {
   readonly #at: number;
   /** Undefined once the walk is over. */
   #remainder: KeyRange | undefined;
-  #matched = 0;
+  #hasMatched = false;
   #isSatisfied = true;
 
   constructor(state: StoreState, compare: etcdserverpb.Compare, at: number) {
@@ -92,8 +92,8 @@ class CompareRead implements SteppedRead<boolean> {
     if (isReading) prefetchRange(state, range, { at, keysMax: left });
     this.#remainder = undefined;
     state.index.visit(range, at, found, (key) => {
-      const isScan = this.#matched++ >= limits.rangeScanKeys;
-      this.#isSatisfied = isSatisfiedBy(compare, orderOfFound(state, compare, isScan));
+      this.#hasMatched = true;
+      this.#isSatisfied = isSatisfiedBy(compare, orderOfFound(state, compare));
       if (!this.#isSatisfied || --left > 0) return this.#isSatisfied;
       this.#remainder = { start: keyAfter(key()), end: range.end };
       return false;
@@ -102,7 +102,7 @@ class CompareRead implements SteppedRead<boolean> {
   }
 
   response(): boolean {
-    return this.#matched > 0 ? this.#isSatisfied : holdsForMissing(this.#compare);
+    return this.#hasMatched ? this.#isSatisfied : holdsForMissing(this.#compare);
   }
 }
 
@@ -132,7 +132,7 @@ function isSatisfiedBy(compare: etcdserverpb.Compare, order: number): boolean {
 }
 
 /** The found key against the wanted value; an unknown target counts as equal. */
-function orderOfFound(state: StoreState, compare: etcdserverpb.Compare, isScan: boolean): number {
+function orderOfFound(state: StoreState, compare: etcdserverpb.Compare): number {
   switch (compare.target) {
     case Target.VERSION:
       return found.version - wantedNumber(compare, "version");
@@ -141,10 +141,10 @@ function orderOfFound(state: StoreState, compare: etcdserverpb.Compare, isScan: 
     case Target.MOD:
       return found.main - wantedNumber(compare, "modRevision");
     case Target.VALUE:
-      reader.read(state.reader.read(found.main, found.sub, isScan));
+      reader.read(state.reader.borrow(found.main, found.sub));
       return compareBytes(reader.value(), wantedValue(compare));
     case Target.LEASE:
-      reader.read(state.reader.read(found.main, found.sub, isScan));
+      reader.read(state.reader.borrow(found.main, found.sub));
       return orderOfLeases(reader.lease, wantedLease(compare));
     default:
       return 0;

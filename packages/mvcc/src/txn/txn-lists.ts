@@ -1,9 +1,9 @@
 import type {
   etcdserverpb,
   RawDeleteRangeResponse,
+  RawList,
   RawPutResponse,
   RawRangeResponse,
-  UnreadList,
 } from "@kvorum/api";
 import { limits } from "../limits.ts";
 
@@ -38,10 +38,10 @@ export class TxnLists {
   }
 
   /** Counts a range that was admitted and read. */
-  add({ unread }: RawRangeResponse): void {
-    if (unread === undefined) return;
-    this.#responseBytesLeft -= unread.listBytes;
-    this.#hold(unread);
+  add({ kvs }: RawRangeResponse): void {
+    if (kvs.readyBytes === kvs.listBytes) return;
+    this.#responseBytesLeft -= kvs.listBytes - kvs.readyBytes;
+    this.#hold(kvs);
   }
 
   /** Counts the old values of a put or a deletion. @returns the response, less them if it is cut */
@@ -52,8 +52,8 @@ export class TxnLists {
   }
 
   /** Even lists of one record fill the memory, if a transaction has tens of thousands. */
-  #hold(unread: UnreadList): void {
-    this.heldBytes += unread.heldBytes ?? 0;
+  #hold(unread: RawList): void {
+    this.heldBytes += unread.heldBytes;
     this.#lists++;
     this.isCut ||= this.#lists > Math.max(LISTS_MIN, this.#heldBytesMax / BUDGET_BYTES_OF_LIST);
   }

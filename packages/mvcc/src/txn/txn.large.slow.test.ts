@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { RecordReader } from "../cache/record-reader.ts";
 import { limits } from "../limits.ts";
 import { type OpenedStore, openStore, UNTIMED } from "../testing/open-store.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 import { TxnLists } from "./txn-lists.ts";
 
@@ -68,7 +69,7 @@ describe("a transaction that only reads", () => {
       const response = await pending;
       const [last, ofOld, all] = rangesOf(response).slice(-3);
       expect(response).toMatchObject({ succeeded: true, revision: 3 });
-      expect([...last!.kvs, ...ofOld!.kvs].map(plain)).toMatchObject([
+      expect([...recordsOf(last!.kvs), ...recordsOf(ofOld!.kvs)].map(plain)).toMatchObject([
         { value: VALUE, mod: 2 },
         { value: VALUE, mod: 2 },
       ]);
@@ -91,7 +92,7 @@ describe("a transaction that only reads", () => {
   });
 
   test("ends when its client is gone", async () => {
-    const read = vi.spyOn(RecordReader.prototype, "read");
+    const read = vi.spyOn(RecordReader.prototype, "find");
     const compare = Array(20).fill(hasValue(ALL));
     await opened.store.readTxn(txnOf([], { compare }), { cancelled: true });
     expect(read.mock.calls.length).toBeLessThan(KEYS);
@@ -137,7 +138,7 @@ describe("the lists of one transaction", () => {
   test("end where no response can be that long, with any memory", () => {
     const bound = new TxnLists(Number.POSITIVE_INFINITY);
     const add = (listBytes: number) =>
-      bound.add({ unread: { listBytes, count: 1 } } as RawRangeResponse);
+      bound.add({ kvs: { listBytes, readyBytes: 0, heldBytes: 0 } } as RawRangeResponse);
     add(limits.responseBytesMax);
     expect(bound.admit(rangeOf(ALL))).toBe(true);
     add(1);
@@ -147,9 +148,7 @@ describe("the lists of one transaction", () => {
 
 test("a write that nobody waits for reads no range and no old value", () => {
   const { store } = opened;
-  const reads = (["read", "readOnce"] as const).map((name) =>
-    vi.spyOn(RecordReader.prototype, name),
-  );
+  const reads = (["find", "fetch"] as const).map((name) => vi.spyOn(RecordReader.prototype, name));
   const nested = op.txn(
     txnOf([op.range(rangeOf(ALL)), op.put(putOf(keyOf(1), "", { prevKv: true }))]),
   );
@@ -163,6 +162,6 @@ test("a write that nobody waits for reads no range and no old value", () => {
 test("a stream that is sorted as a whole gives others turns before its first record", () => {
   const sortTarget = etcdserverpb.RangeRequest_SortTarget.MOD;
   const chunks = [...opened.store.rangeChunks(rangeOf(ALL, { sortTarget, keysOnly: true }), 1_000)];
-  expect(chunks[0]).toEqual({ kvs: [], last: undefined });
-  expect(chunks.flatMap(({ kvs }) => kvs).length).toBe(KEYS);
+  expect(chunks[0]).toEqual({ kvs: undefined, last: undefined });
+  expect(chunks.flatMap(({ kvs }) => recordsOf(kvs)).length).toBe(KEYS);
 });

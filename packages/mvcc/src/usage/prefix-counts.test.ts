@@ -7,6 +7,7 @@ import { REVISION_KEY_BYTES } from "../record/revision-key.ts";
 import type { Store } from "../store.ts";
 import { FakeLeases, openStore } from "../testing/open-store.ts";
 import { RandomRequests } from "../testing/random-requests.ts";
+import { recordsOf } from "../testing/records-of.ts";
 import { deleteOf, plain, putOf, rangeOf } from "../testing/requests.ts";
 
 const PREFIXES = ["", "a", "a\0", "b", "b/", "b/1", "k", "\x80", "\xff", "\xff\xff"];
@@ -14,7 +15,7 @@ const PREFIXES = ["", "a", "a\0", "b", "b/", "b/1", "k", "\x80", "\xff", "\xff\x
 /** Counts with a range request, which shares no code with the counts. */
 async function recount(store: Store, prefix: string) {
   const { kvs } = await store.range(rangeOf({ key: "\0", rangeEnd: "\0" }));
-  const under = kvs.filter((raw) => plain(raw).key.startsWith(prefix));
+  const under = recordsOf(kvs).filter((raw) => plain(raw).key.startsWith(prefix));
   const bytes = under.reduce((sum, raw) => sum + REVISION_KEY_BYTES + raw.length, 0);
   return { prefix, keys: under.length, bytes, scan: undefined };
 }

@@ -52,6 +52,7 @@ export const CAPABILITIES: Capabilities = {
  */
 export class LmdbBackend implements FastBackend {
   readonly capabilities = CAPABILITIES;
+  readonly hasCheapReads: boolean;
   readonly #directory: string;
   readonly #warn: OpenOptions["warn"];
   readonly #values: ValueEncoding;
@@ -82,6 +83,7 @@ export class LmdbBackend implements FastBackend {
     this.#directory = directory;
     this.#warn = warn;
     this.#values = values;
+    this.hasCheapReads = values === "plain";
     const readAhead = new ReadAhead({ warn, isUrgent: true });
     this.#coldReads = new ColdReads(readAhead);
     this.#environment = environment;

@@ -17,6 +17,7 @@ import { limits as storeLimits } from "../../limits.ts";
 import { Store } from "../../store.ts";
 import { FakeLeases, putPosition } from "../../testing/open-store.ts";
 import { RandomRequests } from "../../testing/random-requests.ts";
+import { recordsOf } from "../../testing/records-of.ts";
 import { plain, rangeOf } from "../../testing/requests.ts";
 import { copyOf, mortal, settled } from "../../testing/simulated-process.ts";
 import { ArrivingIndex } from "./arriving-index.ts";
@@ -219,7 +220,7 @@ class Run {
     for (let revision = Math.max(1, compactRevision); revision <= currentRevision; revision++) {
       const request = rangeOf({ key: "\0", rangeEnd: "\0" }, { revision });
       // So few keys are read at once.
-      seen.push((store.range(request) as RawRangeResponse).kvs.map(plain));
+      seen.push(recordsOf((store.range(request) as RawRangeResponse).kvs).map(plain));
     }
     for (const revision of [Math.max(1, compactRevision), currentRevision]) {
       seen.push((await this.#settled(store.hashKv(revision))).hash);

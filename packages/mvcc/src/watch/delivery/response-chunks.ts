@@ -13,7 +13,7 @@ export interface Addressee {
 /**
  * Yields a batch in chunks, as one response or as fragments. Unread events are read on the way.
  * They are pinned against compaction from the first chunk until the generator ends or is returned.
- * @throws as `UnreadList.batches`
+ * @throws as `RawList.batches`
  */
 export function* piecesOf(
   batch: Batch,

@@ -32,7 +32,7 @@ export class UnreadEvents {
 
   /**
    * The encoded events in their order, about a mebibyte at a time.
-   * @throws as `UnreadList.batches`
+   * @throws as `RawList.batches`
    */
   *groups(): Generator<readonly Uint8Array[], void, void> {
     const events = unpacked(this.#events);
@@ -43,7 +43,7 @@ export class UnreadEvents {
     };
     for (const batch of this.previous?.batches() ?? []) {
       const group: Uint8Array[] = [];
-      for (const previous of batch) {
+      for (const previous of batch.records()) {
         for (; this.#withoutPrevious[skipped] === index; skipped++) group.push(encodeNext());
         group.push(encodeNext(previous));
       }

@@ -1,3 +1,4 @@
+import type { RawRangeResponse } from "@kvorum/api";
 import { etcdserverpb as pb } from "@kvorum/api";
 import { SimulatedClock } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
@@ -13,7 +14,7 @@ test("a slow request is a warning with etcd's fields, and a quick one is not log
   ask("KV/Range", rangeOf("quick"));
   const request = encoded(pb.RangeRequest, { key, limit: 5, sortOrder: 2, keysOnly: true });
   const { record } = begin("KV/Range", request);
-  record.responded({ kind: "range", revision: 1, kvs: [], more: true, count: 9 });
+  record.responded({ kind: "range", revision: 1, more: true, count: 9 } as RawRangeResponse);
   record.sent(70);
   record.ended(Status.OK, "", 400);
   expect(logged).toEqual([

@@ -1,6 +1,8 @@
 import { setImmediate as turn } from "node:timers/promises";
+import type { RawBatch } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
 import type { StreamCall } from "@kvorum/grpc";
+import type { RangeChunk } from "@kvorum/mvcc";
 import { expect, onTestFinished, test } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.ts";
 import { Pace } from "../response/pace.ts";
@@ -18,7 +20,7 @@ function member() {
         for (let step = -sortSteps; step < 3; step++) {
           seen.nowMs += 5;
           const last = step === 2 ? { revision: 1, more: false, count: 3 } : undefined;
-          yield { kvs: step < 0 ? [] : [Buffer.of(step)], last };
+          yield { kvs: step < 0 ? undefined : ({ count: Math.abs(step) } as RawBatch), last };
         }
       } finally {
         seen.open--;
@@ -26,8 +28,8 @@ function member() {
     }
     const call = { peer: { sendBuffer: { isShort: true } }, cancelled: false } as StreamCall;
     const sent: unknown[] = [];
-    const sendChunk = (_: unknown, { kvs }: { kvs: readonly Uint8Array[] }) => {
-      sent.push(kvs[0]![0]);
+    const sendChunk = (_: unknown, { kvs }: RangeChunk) => {
+      sent.push(kvs!.count);
       return isRead;
     };
     const options = { clock, readQueue, open, pace: new Pace(call), responder: { sendChunk } };

@@ -76,19 +76,16 @@ export class ChunkSender {
     const { responder, pace } = this.#options;
     this.#drained = undefined;
     if (pace.isOver) return true;
-    const { kvs, last, isPutOff } = this.#chunks!.next().value!;
+    const chunk = this.#chunks!.next().value!;
+    const { kvs, last, isPutOff } = chunk;
     if (isPutOff) {
       this.#drained = pace.drained();
       return true;
     }
-    if (kvs.length === 0 && last === undefined) return false;
+    if (kvs === undefined && last === undefined) return false;
     this.#isComplete = last !== undefined;
-    const response = { kind: "range", kvs: kvs.splice(0), ...(last ?? NOT_LAST) } as const;
     // Register for the drain now: the queue may drain before `run` continues.
-    if (!responder.sendChunk(this.#call, response, this.#isComplete))
-      this.#drained = pace.drained();
+    if (!responder.sendChunk(this.#call, chunk)) this.#drained = pace.drained();
     return true;
   }
 }
-
-const NOT_LAST = { revision: 0, more: false, count: 0 } as const;

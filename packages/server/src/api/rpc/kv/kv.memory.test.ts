@@ -31,7 +31,7 @@ test("the cache that served the last read is given back", async () => {
   });
 });
 
-test("reads of a large value take turns, share its bytes, and count once", async () => {
+test("reads of a large value take turns, and count once", async () => {
   const server = await startEmbedded({ backend: "memory" });
   const client = new Client({ endpoints: server.endpoints });
   const range = vi.spyOn(Store.prototype, "range");
@@ -49,7 +49,6 @@ test("reads of a large value take turns, share its bytes, and count once", async
   for (const key of ["large", "large", "grown", "grown"]) {
     expect(value.equals((await client.kv.get(key)).kvs[0]!.value)).toBe(true);
   }
-  const records = range.mock.results.map(({ value }) => value.kvs[0]);
-  expect([records.length, new Set(records).size]).toEqual([4, 2]);
+  expect(range).toHaveBeenCalledTimes(4);
   expect((range.mock.contexts[0] as Store).stat().ranges).toBe(5);
 });

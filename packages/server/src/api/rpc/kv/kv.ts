@@ -320,8 +320,7 @@ class KeyRead implements ReadOwner, GatheredRead {
 const ALWAYS_SENT_BYTES = 4_096;
 
 /**
- * A longer record is read like a range: through the work queue, and sharing the cache's memory
- * until it is sent.
+ * A longer record is read like a range: through the work queue, and into pooled memory.
  * Source: 2,000 reads of 1 MB held up the event loop for 1.4 s, each with a copy of its own.
  */
 const COPIED_RECORD_BYTES_MAX = 64 * 1024;

@@ -1,31 +1,33 @@
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import type { Gap } from "@kvorum/api";
+import type { Gap, RawBatch, RawList } from "@kvorum/api";
 import { nodeClock } from "@kvorum/base/node";
-import type { MessageSource, UnaryCall } from "@kvorum/grpc";
+import type { UnaryCall } from "@kvorum/grpc";
 import { expect, test, vi } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.ts";
 import { sendLongResponse } from "./long-response.ts";
 
 const readQueue = new WorkQueue("reads", nodeClock);
 
+const batchOf = () => ({ count: 1, length: 3 }) as RawBatch;
+const gapOf = (list: Pick<RawList, "keep" | "batches">): Gap => ({
+  at: 1,
+  list: { count: 1, listBytes: 3, readyBytes: 0, ...list } as RawList,
+});
+
 test("responses that may go on together are read in several turns", async () => {
   const BATCH_MS = 20;
   let [nowMs, pins] = [0, 0];
   const clock = { ...nodeClock, nowMs: () => nowMs };
   const unread = {
-    count: 1,
-    listBytes: 3,
     keep() {
       pins++;
       return () => void pins--;
     },
     *batches() {
       nowMs += BATCH_MS;
-      yield [Buffer.alloc(1)];
+      yield batchOf();
     },
   };
-  const gap: Gap = { at: 1, tag: 0x12, unread };
+  const gap = gapOf(unread);
   const [end, workQueue] = [vi.fn(), new WorkQueue("reads", clock)];
   const sent = Array.from({ length: 30 }, () => {
     const respondInPieces = () => ({ cancelled: false, writePieces: () => true, end });
@@ -42,44 +44,21 @@ test("responses that may go on together are read in several turns", async () => 
   expect(end).toHaveBeenCalledTimes(30);
 });
 
-test("a response that waits keeps nothing of what it has sent", async () => {
-  let record: WeakRef<Buffer> | undefined;
-  const read = () => {
-    record = new WeakRef(Buffer.alloc(1));
-    return [record.deref()!];
-  };
-  function* batches() {
-    yield read();
-  }
-  const unread = { count: 1, listBytes: 3, keep: () => () => {}, batches };
-  const writePieces = ([source]: MessageSource[]) => void source!.copyNext(Buffer.alloc(3), 0, 3);
-  const pieces = { cancelled: false, writePieces, onCancel: () => {} };
-  const call = { cancelled: false, respondInPieces: () => pieces } as unknown as UnaryCall;
-  const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
-  const sent = sendLongResponse(call, [{ at: 0, tag: 0x12, unread }], options);
-  await new Promise<void>((resolve) => nodeClock.soon(resolve));
-  setFlagsFromString("--expose-gc");
-  runInNewContext("gc")();
-  expect(record!.deref()).toBeUndefined();
-  pieces.onCancel();
-  await sent;
-});
-
 test.each([false, true])(
   "a whole response is not read until there is budget; cancelled: %s",
   async (cancelled) => {
     const [release, whenFree, respondParts] = [vi.fn(), vi.fn(), vi.fn()];
     const batches = vi.fn(function* () {
-      yield [Buffer.alloc(1)];
+      yield batchOf();
     });
-    const unread = { count: 1, listBytes: 3, keep: vi.fn(() => release), batches };
+    const unread = { keep: vi.fn(() => release), batches };
     const call = {
       cancelled: false,
       defersLarge: true,
       peer: { sendBuffer: { isShort: true, whenFree } },
       respondParts,
     };
-    const response = [Buffer.alloc(1), { at: 1, tag: 0x12, unread }];
+    const response = [Buffer.alloc(1), gapOf(unread)];
     const options = { clock: nodeClock, workQueue: new WorkQueue("reads", nodeClock), readQueue };
     const sent = sendLongResponse(call as unknown as UnaryCall, response, options);
     const counts = () =>

@@ -1,11 +1,10 @@
-import type { Gap, RawKeyValue, ResponseConsumer } from "@kvorum/api";
-import { assert, type Clock, turn } from "@kvorum/base";
+import type { Gap, RawBatch, ResponseConsumer } from "@kvorum/api";
+import { type Clock, turn } from "@kvorum/base";
 import type { MessagePart, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
 import { Pace } from "./pace.ts";
-import { RecordsSource } from "./records-source.ts";
 
-/** The parts of a response, in order. A gap stands for records that are still in the store. */
+/** The parts of a response, in order. A gap stands for a list, which may still be in the store. */
 export type LongResponse = readonly (MessagePart | Gap)[];
 
 export interface LongResponseOptions {
@@ -28,10 +27,17 @@ export function withGaps(bytes: Uint8Array, gaps: readonly Gap[], start = 0): Lo
   return [...response, bytes.subarray(gaps.at(-1)!.at)];
 }
 
+/** The parts of a response whose lists are all read; undefined if one is not. */
+export function readyParts(response: LongResponse): MessagePart[] | undefined {
+  if (response.some((part) => "list" in part && part.list.readyBytes < part.list.listBytes))
+    return undefined;
+  return response.map((part) => ("list" in part ? part.list.takeReady() : part));
+}
+
 /**
  * Sends the response in chunks, with backpressure from the client. A response that is too long for
  * the call is refused before any more of it is read.
- * @throws as `UnreadList.batches`
+ * @throws as `RawList.batches`
  */
 export async function sendLongResponse(
   call: UnaryCall,
@@ -39,7 +45,7 @@ export async function sendLongResponse(
   options: LongResponseOptions,
 ): Promise<void> {
   let length = 0;
-  for (const part of response) length += "unread" in part ? part.unread.listBytes : part.length;
+  for (const part of response) length += "list" in part ? part.list.listBytes : part.length;
   if (call.cancelled || call.refusesResponse?.(length) === true) return;
   const isWhole = length <= (call.wholeResponseBytesMax ?? 0);
   const chunked = isWhole ? undefined : call.respondInPieces?.(length);
@@ -49,14 +55,14 @@ export async function sendLongResponse(
   const parts = partsOf(response, call);
   let mayGoOn: Promise<unknown> | undefined;
   const sendNext = (): void => {
-    const part = pace.isOver ? undefined : parts.next().value;
+    const next = pace.isOver ? undefined : parts.next().value;
     // Register for the drain now: the queue may drain before the loop continues.
-    if (part === undefined) mayGoOn = undefined;
-    else if (part.length > 0 && chunked.writePieces([part])) mayGoOn = turn(clock);
+    if (next === undefined) mayGoOn = undefined;
+    else if (next.length > 0 && chunked.writePieces(next)) mayGoOn = turn(clock);
     else mayGoOn = Promise.all([pace.drained(), turn(clock)]);
   };
   try {
-    // Sending the first part pins the revisions, so it can't wait. That part has no unread record.
+    // Sending the first parts pins the revisions, so it can't wait. They need no read.
     sendNext();
     while (mayGoOn !== undefined && !pace.isOver) {
       await mayGoOn;
@@ -79,12 +85,12 @@ async function sendWhole(
   { clock, readQueue }: LongResponseOptions,
 ): Promise<void> {
   const parts = partsOf(response, call);
-  // Taking the first part pins the revisions.
-  const read = [parts.next().value!];
+  // Taking the first parts pins the revisions.
+  const read = parts.next().value!;
   const readRemainder = async (): Promise<void> => {
     if (call.cancelled) return void parts.return();
-    for (const part of parts) {
-      read.push(part);
+    for (const next of parts) {
+      for (const part of next) read.push(part);
       await turn(clock);
       if (call.cancelled) return;
     }
@@ -96,39 +102,34 @@ async function sendWhole(
 }
 
 /**
- * Yields the response's parts. An empty part means that the consumer has deferred a large record.
+ * Yields the response's parts, and pauses before each read of the store. It yields no part if the
+ * consumer has deferred a large record.
  */
 function* partsOf(
   response: LongResponse,
   consumer: ResponseConsumer,
-): Generator<MessagePart, void, void> {
-  const releases = response.flatMap((part) => ("unread" in part ? [part.unread.keep()] : []));
+): Generator<MessagePart[], void, void> {
+  const releases = response.flatMap((part) => ("list" in part ? [part.list.keep()] : []));
+  const parts: MessagePart[] = [];
   try {
     for (const part of response) {
-      if ("unread" in part) yield* sourcesOf(part, consumer);
-      else if (part.length > 0) yield part;
+      if (!("list" in part)) {
+        parts.push(part);
+        continue;
+      }
+      const { list } = part;
+      let left = list.listBytes - list.readyBytes;
+      if (list.readyBytes > 0) parts.push(list.takeReady());
+      for (let batches: Iterator<RawBatch, void> | undefined; left > 0;) {
+        yield parts.splice(0);
+        batches ??= list.batches(consumer);
+        const batch = batches.next().value!;
+        left -= batch.length;
+        if (batch.length > 0) parts.push(batch);
+      }
     }
+    yield parts;
   } finally {
     for (const release of releases) release();
   }
-}
-
-/** The message's length was announced in advance, so the records must add up to it exactly. */
-function* sourcesOf(
-  { unread, tag }: Gap,
-  consumer: ResponseConsumer,
-): Generator<RecordsSource, void, void> {
-  let left = unread.listBytes;
-  for (const batch of unread.batches(consumer)) {
-    const source = sourceOf(batch, tag);
-    left -= source.length;
-    assert(left >= 0, "records are no longer than their sizes say");
-    yield source;
-  }
-  assert(left === 0, "records are no shorter than their sizes say");
-}
-
-/** Empties the batch, which the generators would otherwise keep alive while the response waits. */
-function sourceOf(batch: RawKeyValue[], tag: number): RecordsSource {
-  return new RecordsSource(batch.splice(0), tag);
 }

@@ -1,6 +1,6 @@
 // Admission control for reads: when a read may begin, and when its response may enter the
 // connection's send buffer.
-import type { RawResponse, UnreadList } from "@kvorum/api";
+import type { RawList, RawResponse } from "@kvorum/api";
 import type { SendBufferState, UnaryCall } from "@kvorum/grpc";
 import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
 import { isLocal } from "../concurrency/local-client.ts";
@@ -54,7 +54,7 @@ export function respondWhenWritable(
     respond(response);
     return;
   }
-  const releases = unreadOf(response).map((unread) => unread.keep());
+  const releases = listsOf(response).map((list) => list.keep());
   // Go through a promise: the transport is in the middle of sending when it calls back.
   new Promise<void>((resolve) => sendBuffer.whenFree(resolve))
     .then(() => respondWhenWritable(call, response, respond))
@@ -64,7 +64,8 @@ export function respondWhenWritable(
     });
 }
 
-function unreadOf(response: RawResponse): UnreadList[] {
-  if (response.kind === "txn") return response.responses.flatMap(unreadOf);
+function listsOf(response: RawResponse): RawList[] {
+  if (response.kind === "txn") return response.responses.flatMap(listsOf);
+  if (response.kind === "range") return [response.kvs];
   return response.unread === undefined ? [] : [response.unread];
 }

@@ -1,10 +1,10 @@
 import {
   etcdserverpb,
   HeaderEncoder,
-  type RawRangeResponse,
+  mvccpb,
+  type RawBatch,
+  type RawList,
   WireWriter,
-  writeRangeChunk,
-  writeResponse,
 } from "@kvorum/api";
 import { type ClusterId, type MemberId, SimulatedClock } from "@kvorum/base";
 import type { MessagePart, SplicedMessage, StreamCall, UnaryCall } from "@kvorum/grpc";
@@ -48,10 +48,6 @@ class Recorder {
     this.respondParts(parts);
     return true;
   };
-  readonly write = (message: Uint8Array): boolean => {
-    this.respondParts([message]);
-    return true;
-  };
 
   #bytesOf(part: MessagePart): Uint8Array {
     if (part instanceof Uint8Array) return part;
@@ -62,41 +58,46 @@ class Recorder {
   }
 }
 
-function rangeOf(records: number, options: { readonly more: boolean }): RawRangeResponse {
-  const kvs = Array.from({ length: records }, (_, i) => Buffer.alloc(100 + (i % 90), i));
-  return { kind: "range", revision: 1_000, kvs, more: options.more, count: records + 70 };
+const { RangeResponse, RangeStreamResponse } = etcdserverpb;
+const IDS = { clusterId: 7n, memberId: 8n, raftTerm: TERM };
+
+/** KeyValues, and the same as a batch and as a list that is wholly read. */
+function recordsOf(count: number) {
+  const kvs = Array.from({ length: count }, (_, i) =>
+    mvccpb.KeyValue.create({ value: Buffer.alloc(100 + (i % 90), i) }),
+  );
+  const bytes = RangeResponse.encode(RangeResponse.create({ kvs })).finish();
+  const { length } = bytes;
+  const batch = { length, copyNext: (into, at, _count) => into.set(bytes, at) } as RawBatch;
+  const list = { listBytes: length, readyBytes: length, takeReady: () => batch } as RawList;
+  return { kvs, batch, list };
 }
 
 test.each([0, 5, 500])(
   "a range of %i records is served in the bytes of its encoding",
   (records) => {
     for (const more of [false, true]) {
-      const response = rangeOf(records, { more });
+      const { kvs, list } = recordsOf(records);
       const recorder = new Recorder();
+      const response = { kind: "range", revision: 1_000, kvs: list, more, count: 570 } as const;
       responder.respond(recorder as unknown as UnaryCall, response);
-      const writer = new WireWriter();
-      writeResponse(writer, header, TERM, response);
-      expect(recorder.sent.equals(writer.toBytes())).toBe(true);
+      const expected = { header: { ...IDS, revision: 1_000 }, kvs, more, count: 570 };
+      expect(recorder.sent.equals(RangeResponse.encode(expected).finish())).toBe(true);
       expect(recorder.sources).toBe(records === 500 ? 1 : 0);
     }
   },
 );
 
-test.each([5, 500])(
-  "each message of a stream, here of %i records, is served in the bytes of its encoding",
-  (records) => {
-    for (const isLast of [false, true]) {
-      const whole = rangeOf(records, { more: true });
-      const response = isLast ? whole : { ...whole, revision: 0, more: false, count: 0 };
-      const recorder = new Recorder();
-      responder.sendChunk(recorder as unknown as StreamCall, response, isLast);
-      const writer = new WireWriter();
-      writeRangeChunk(writer, response, isLast ? { encoder: header, term: TERM } : undefined);
-      expect(recorder.sent.equals(writer.toBytes())).toBe(true);
-      expect(recorder.sources).toBe(records === 500 && !isLast ? 1 : 0);
-    }
-  },
-);
+test("each message of a stream is served in the bytes of its encoding", () => {
+  for (const last of [undefined, { revision: 1_000, more: true, count: 570 }]) {
+    const { kvs, batch } = recordsOf(500);
+    const recorder = new Recorder();
+    responder.sendChunk(recorder as unknown as StreamCall, { kvs: batch, last });
+    const end = last && { ...last, header: { ...IDS, revision: last.revision } };
+    const expected = RangeStreamResponse.create({ rangeResponse: { kvs, ...end } });
+    expect(recorder.sent.equals(RangeStreamResponse.encode(expected).finish())).toBe(true);
+  }
+});
 
 test("one record is served in the bytes of its encoding, with a header that is kept", () => {
   let term = TERM;
@@ -127,8 +128,10 @@ test("one record is served in the bytes of its encoding, with a header that is k
       const place = { bytes, start: 5, end: bytes.length - 3 };
       const found = length === undefined ? undefined : place;
       keeping.respondRecord(recorder as unknown as UnaryCall, revision, found);
-      const response = { kind: "range", revision, kvs, more: false, count: kvs.length } as const;
-      writeResponse(writer, header, term, response);
+      writer.reset();
+      writer.delimited(0x0a, header.encode(revision, term));
+      writer.list(0x12, kvs);
+      if (length !== undefined) writer.raw(Buffer.of(0x20, 1));
       expect(recorder.sent.toString("hex")).toBe(writer.toBytes().toString("hex"));
     }
   }

@@ -1,7 +1,6 @@
 import { createPrng } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { limits } from "../limits.ts";
-import { ValueCache } from "./value-cache.ts";
+import { RevisionCache } from "./revision-cache.ts";
 
 /** Records that the cache holds. */
 const ROOM = 10_000;
@@ -9,26 +8,24 @@ const PAGE = 500;
 const SMALL = Buffer.alloc(1_000);
 
 function open(revisionOf = (place: number): [number, number] => [place + 2, 0]) {
-  const readBytes = ROOM * (SMALL.length + limits.recordOverheadBytes);
-  const cache = new ValueCache({ recentBytes: 0, readBytes, isWatched: () => false });
+  const cache = new RevisionCache(ROOM * (SMALL.length + 20));
   let counts = { missed: 0, kept: 0 };
-  const read = (place: number, isScan: boolean, record = SMALL) => {
+  const read = (place: number, record = SMALL) => {
     const revision = revisionOf(place);
-    if (cache.get(...revision, isScan) !== undefined) return;
-    cache.add(...revision, record, isScan);
+    if (cache.find(...revision) !== undefined) return;
+    cache.offer(...revision, record);
     counts.missed++;
-    if (cache.peek(...revision) !== undefined) counts.kept++;
+    if (cache.has(...revision)) counts.kept++;
   };
   const takeCounts = () => {
     const taken = counts;
     counts = { missed: 0, kept: 0 };
     return taken;
   };
-  /** The first records of a page are not known to be part of a scan; those of a stream's chunk are. */
-  const list = (from: number, count: number, { clients = 1, isPaged = false } = {}) => {
+  const list = (from: number, count: number, { clients = 1 } = {}) => {
     for (let page = from; page < from + count; page += PAGE) {
       for (let i = 0; i < clients * PAGE; i++) {
-        read(page + (i % PAGE), !isPaged || i % PAGE >= limits.rangeScanKeys);
+        read(page + (i % PAGE));
       }
     }
     return takeCounts();
@@ -39,12 +36,12 @@ function open(revisionOf = (place: number): [number, number] => [place + 2, 0]) 
 
 test("one client's pages of a large store mostly stay out of a full cache", () => {
   const { list } = open();
-  expect(list(0, 10 * ROOM, { isPaged: true }).kept).toBeLessThan(1.5 * ROOM);
+  expect(list(0, 10 * ROOM).kept).toBeLessThan(1.5 * ROOM);
 });
 
 test.each([
   ["puts", undefined],
-  ["transactions", (place: number): [number, number] => [2 ** 33 + (place >> 7), place & 127]],
+  ["transactions", (place: number): [number, number] => [1e14 + (place >> 7), place & 127]],
 ])("clients that list at once share their reads, and no longer: %s", (_, revisionOf) => {
   const { list } = open(revisionOf);
   for (const clients of [2, 5]) {
@@ -69,16 +66,16 @@ test("large records are kept from their second read on, and seldom when read at 
   const { read, takeCounts } = open();
   const large = Buffer.alloc(200_000);
   const prng = createPrng(1);
-  for (let i = 0; i < 2_000; i++) read(1 + prng.below(5_000), false, large);
+  for (let i = 0; i < 2_000; i++) read(1 + prng.below(5_000), large);
   expect(takeCounts().kept).toBeLessThan(200);
-  for (let i = 0; i < 10; i++) read(0, false, large);
+  for (let i = 0; i < 10; i++) read(0, large);
   expect(takeCounts().missed).toBeLessThanOrEqual(2);
 });
 
 test("a short list is kept from its second read on, also beside a long one", () => {
   const { list } = open();
   const misses = Array.from({ length: 3 }, (_, i) => {
-    list(ROOM + 3 * PAGE * i, 3 * PAGE, { isPaged: true });
+    list(ROOM + 3 * PAGE * i, 3 * PAGE);
     return list(0, PAGE).missed;
   });
   expect(misses[2]).toBeLessThan(PAGE / 10);

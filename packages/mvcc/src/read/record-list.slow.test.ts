@@ -1,9 +1,11 @@
 import { etcdserverpb, type RawKeyValue, type RawResponse } from "@kvorum/api";
-import { type Clock, varintSize } from "@kvorum/base";
+import type { Clock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { limits } from "../limits.ts";
+import { fieldBytes } from "../record/wire-records.ts";
 import { type OpenedStore, openStore } from "../testing/open-store.ts";
+import { listed, recordsOf, recordsOfAll } from "../testing/records-of.ts";
 import { deleteOf, op, plain, putOf, rangeOf, txnOf } from "../testing/requests.ts";
 
 const { RangeRequest_SortOrder: Order, RangeRequest_SortTarget: By } = etcdserverpb;
@@ -18,7 +20,10 @@ const clock: Clock = {
 
 let opened: OpenedStore;
 beforeEach(async () => {
-  const options = { store: { clock, valueCacheBytes: 10_000 } };
+  const options = {
+    store: { clock, valueCacheBytes: 10_000 },
+    buffer: { bufferedBytesPressure: 1e6 },
+  };
   const filled = await openStore(options);
   for (let i = 0; i < KEYS; i++) {
     const value = String(i % 10).repeat(i % 7 === 0 ? i % 3 : 50_000 + i);
@@ -43,55 +48,47 @@ test.each([
   ["the last keys first", { sortOrder: Order.DESCEND, limit: 290 }],
   ["by revision", { sortTarget: By.MOD, sortOrder: Order.ASCEND, minModRevision: 20 }],
 ])("%s: the later records are read when they are taken", async (_name, options) => {
-  const whole = await opened.store.range(requestOf(options));
+  const whole = listed(await opened.store.range(requestOf(options)));
   const reads = vi.spyOn(opened.buffered, "engineRecord");
-  const { kvs, unread, more, count } = await begin(requestOf(options));
-  expect(reads.mock.calls.length).toBeLessThanOrEqual(kvs.length);
-  expect(Buffer.concat(kvs.slice(0, -1)).length).toBeLessThan(limits.responseReadBytes);
-  const batches = [...unread!.batches()];
+  const { kvs, more, count } = await begin(requestOf(options));
+  expect(kvs.readyBytes).toBeLessThan(limits.responseReadBytes + LONGEST);
+  const first = recordsOf(kvs.takeReady());
+  expect(reads.mock.calls.length).toBeLessThanOrEqual(first.length);
+  const batches = Array.from(kvs.batches(), recordsOf);
   expect(batches.length).toBeGreaterThan(2);
-  const later = batches.flat();
-  expect(isSame([...kvs, ...later], whole.kvs)).toBe(true);
-  const fieldBytes = later.map(({ length }) => 1 + varintSize(length) + length);
-  expect(unread!.listBytes).toBe(fieldBytes.reduce((sum, bytes) => sum + bytes));
+  expect(isSame([...first, ...batches.flat()], whole.kvs)).toBe(true);
+  expect(kvs.listBytes).toBe(whole.kvs.reduce((sum, { length }) => sum + fieldBytes(length), 0));
   expect({ more, count }).toEqual({ more: whole.more, count: whole.count });
 });
 
-test("what is in memory anyway is not put off", async () => {
-  // In a range that took several turns the records would be committed meanwhile.
-  const now = vi.spyOn(clock, "nowMs").mockReturnValue(0);
-  onTestFinished(() => now.mockRestore());
-  for (let i = 0; i < KEYS; i++) opened.store.put(putOf(`k${100 + i}`, "x".repeat(70_000)));
-  const consumer = { cancelled: false, defersLarge: true };
-  const { kvs, unread } = await opened.store.range(requestOf(), consumer);
-  expect([kvs.length, unread]).toEqual([KEYS, undefined]);
-});
-
-test("where memory is scarce, tiny records are put off by their number", async () => {
-  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.responseObjectsShare;
-  const { store, close } = await openStore({ store: { txnListsBytesMax } });
+test("responses that the caches could hold outlast compactions of all their records", async () => {
+  const { store, close } = await openStore({ store: { clock } });
   onTestFinished(close);
-  for (let i = 0; i < 110; i++) store.put(putOf(`k${i}`, ""));
-  const { kvs, unread } = await store.range(requestOf(), { cancelled: false });
-  expect([kvs.length, unread?.count]).toEqual([100, 10]);
-  expect((await store.range(requestOf())).kvs).toHaveLength(110);
+  for (let i = 0; i < KEYS; i++) store.put(putOf(`k${100 + i}`, `${i}`.padEnd(70_000)));
+  const whole = recordsOf((await store.range(requestOf())).kvs);
+  const consumer = { cancelled: false, defersLarge: true };
+  const responses = [];
+  for (let i = 0; i < 10; i++) responses.push(await store.range(requestOf(), consumer));
+  for (const { kvs } of responses) kvs.keep();
+  await store.compact(store.deleteRange(deleteOf(ALL)).revision).done;
+  for (const { kvs } of responses) expect(isSame(recordsOf(kvs), whole)).toBe(true);
 });
 
 test("a compaction that takes none of its records lets a response end", async () => {
   const { store } = opened;
-  const whole = await store.range(requestOf());
-  const { kvs, unread } = await begin();
-  unread!.keep();
-  const batches = unread!.batches();
-  const first = batches.next().value!;
+  const whole = recordsOf((await store.range(requestOf())).kvs);
+  const { kvs } = await begin();
+  kvs.keep();
+  const batches = kvs.batches();
+  const first = recordsOfAll([batches.next().value!, batches.next().value!]);
   store.put(putOf("k100", "sent already"));
   await store.compact(store.currentRevision).done;
-  expect(isSame([...kvs, ...first, ...[...batches].flat()], whole.kvs)).toBe(true);
+  expect(isSame([...first, ...recordsOfAll(batches)], whole)).toBe(true);
 });
 
 test("a compaction that removes a record of a response fails that response", async () => {
   const { store } = opened;
-  const batches = (await begin()).unread!.batches();
+  const batches = (await begin()).kvs.batches();
   batches.next();
   store.put(putOf("k399", "new"));
   await store.compact(store.currentRevision).done;
@@ -104,18 +101,18 @@ test("a response that is put off only for its portion outlasts compactions of al
     requestOf({ limit: 180 }),
     { cancelled: false, allowanceBytes: 1_000 },
   ];
-  const whole = await store.range(request);
-  const { kvs, unread } = await store.range(request, reader);
-  const longer = (await store.range(requestOf(), reader)).unread!;
-  expect(kvs.length).toBeLessThan(3);
-  for (const list of [unread!, longer]) list.keep();
-  const batches = unread!.batches(reader);
-  const first = batches.next().value!;
+  const whole = listed(await store.range(request));
+  const { kvs } = await store.range(request, reader);
+  const longer = (await store.range(requestOf(), reader)).kvs;
+  expect(kvs.readyBytes).toBeLessThan(LONGEST);
+  for (const list of [longer, kvs]) list.keep();
+  const batches = kvs.batches(reader);
+  const first = recordsOfAll([batches.next().value!, batches.next().value!]);
   for (const key of ["k200", "k"]) {
     store.deleteRange(deleteOf({ key, rangeEnd: "l" }));
     await store.compact(store.currentRevision).done;
   }
-  expect(isSame([...kvs, ...first, ...[...batches].flat()], whole.kvs)).toBe(true);
+  expect(isSame([...first, ...recordsOfAll(batches)], whole.kvs)).toBe(true);
   expect(() => [...longer.batches()]).toThrow("compacted");
 });
 
@@ -136,20 +133,20 @@ test("a large value that was put off outlasts its compaction", async () => {
   const consumer = { cancelled: false, defersLarge: true, admitsLarge: vi.fn(() => false) };
   const request = rangeOf({ key: "large" });
   store.put(putOf("large", "x".repeat(100_000)));
-  const { kvs } = await store.range(request);
+  const { kvs } = listed(await store.range(request));
   const chunks = store.rangeChunks(request, 1_000, consumer);
   expect(chunks.next().value).toMatchObject({ isPutOff: true });
   const lists = [
-    (await store.range(request, consumer)).unread!,
+    (await store.range(request, consumer)).kvs,
     store.put(putOf("large", "", { prevKv: true }), consumer).unread!,
   ];
   for (const list of lists) list.keep();
   await store.compact(store.currentRevision).done;
   consumer.admitsLarge.mockReturnValue(true);
-  for (const list of lists) expect(isSame([...list.batches(consumer)].flat(), kvs)).toBe(true);
+  for (const list of lists) expect(isSame(recordsOfAll(list.batches(consumer)), kvs)).toBe(true);
   expect(
     isSame(
-      [...chunks].flatMap((chunk) => chunk.kvs),
+      [...chunks].flatMap((chunk) => recordsOf(chunk.kvs)),
       kvs,
     ),
   ).toBe(true);
@@ -169,17 +166,17 @@ test.each([false, true])(
     const ask = () =>
       store.range(rangeOf({ key: "large" }), { cancelled: false, defersLarge: true });
     const responses = await Promise.all([ask(), ask(), ask()]);
-    for (const { unread } of responses) unread!.keep();
+    for (const { kvs } of responses) kvs.keep();
     if (isGone) await store.compact(store.put(putOf("large", "")).revision).done;
-    expect(responses.flatMap(({ unread }) => [...unread!.batches()].flat())).toHaveLength(3);
-    // A full cache takes a large record at its second read.
-    expect(reads).toHaveBeenCalledTimes(2);
+    expect(responses.flatMap(({ kvs }) => recordsOf(kvs))).toHaveLength(3);
+    // A full cache takes a record at its second read.
+    expect(reads).toHaveBeenCalledTimes(isGone ? 1 : 2);
   },
 );
 
 test("nothing is read of a store that was closed", async () => {
-  const [begun, waiting] = [(await begin()).unread!.batches(), (await begin()).unread!.batches()];
-  begun.next();
+  const [begun, waiting] = [(await begin()).kvs.batches(), (await begin()).kvs.batches()];
+  for (const batches of [begun, begun, waiting]) batches.next();
   await opened.store.close();
   for (const batches of [begun, waiting]) expect(() => batches.next()).toThrow("timed out");
 });
@@ -187,9 +184,14 @@ test("nothing is read of a store that was closed", async () => {
 /** The lists of a response in their order, as they were read at once and as a whole. */
 function listsOf(response: RawResponse): { read: RawKeyValue[]; whole: RawKeyValue[] }[] {
   if (response.kind === "txn") return response.responses.flatMap(listsOf);
+  if (response.kind === "range") {
+    const { kvs } = response;
+    const read = kvs.readyBytes > 0 ? recordsOf(kvs.takeReady()) : [];
+    return [{ read, whole: [...read, ...recordsOf(kvs)] }];
+  }
   const one = response.kind === "put" && response.prevKv ? [response.prevKv] : [];
-  const read = "kvs" in response ? response.kvs : "prevKvs" in response ? response.prevKvs : one;
-  const later = [...(response.unread?.batches() ?? [])].flat();
+  const read = "prevKvs" in response ? response.prevKvs : one;
+  const later = recordsOf(response.unread);
   return [{ read: [...read], whole: [...read, ...later] }];
 }
 
@@ -201,7 +203,7 @@ const LONGEST = 51_000;
 
 test("a range that is sorted by value holds no more of them than another", async () => {
   const valueAt = (record: RawKeyValue) => Buffer.from(plain(record).value);
-  const { kvs } = await opened.store.range(requestOf());
+  const { kvs } = listed(await opened.store.range(requestOf()));
   const expected = kvs.toSorted((left, right) => valueAt(right).compare(valueAt(left)));
   const lists = listsOf(await begin(requestOf({ sortTarget: By.VALUE, sortOrder: Order.DESCEND })));
   expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + 2 * LONGEST);
@@ -209,14 +211,14 @@ test("a range that is sorted by value holds no more of them than another", async
 });
 
 test("a deletion reads only the first of its old values", async () => {
-  const before = await opened.store.range(requestOf());
+  const before = listed(await opened.store.range(requestOf()));
   const lists = listsOf(opened.store.deleteRange(deleteOf(ALL, { prevKv: true })));
   expect(readBytesOf(lists)).toBeLessThan(limits.responseReadBytes + LONGEST);
   expect(isSame(lists[0]!.whole, before.kvs)).toBe(true);
 });
 
 test("the operations of a transaction share one budget, and each sees those before it", async () => {
-  const { kvs } = await opened.store.range(requestOf());
+  const { kvs } = listed(await opened.store.range(requestOf()));
   const single = op.range(rangeOf({ key: "k101" }));
   const lists = listsOf(
     opened.store.txn(
@@ -255,7 +257,7 @@ test("what a transaction has read and replaced is kept from a compaction at its 
     .txn(txnOf([op.put(putOf("a", "")), op.range(requestOf()), op.delete(deleteOf(ALL))]))
     .responses.slice(1);
   const waits = vi.spyOn(clock, "every");
-  if (range?.kind === "range") range.unread!.keep();
+  if (range?.kind === "range") range.kvs.keep();
   await store.compact(store.currentRevision).done;
   expect(waits).toHaveBeenCalledWith(limits.revocablePinMs, expect.anything());
 });
@@ -263,26 +265,16 @@ test("what a transaction has read and replaced is kept from a compaction at its 
 test.each([{ limit: -1 }, { sortTarget: By.MOD }])(
   "a stream of %o comes in chunks",
   async (options) => {
-    const { kvs, count } = await opened.store.range(requestOf(options));
+    const { kvs, count } = listed(await opened.store.range(requestOf(options)));
     const chunks = [...opened.store.rangeChunks(requestOf(options), 1_000)];
-    const longest = Math.max(...chunks.map((chunk) => Buffer.concat(chunk.kvs).length));
+    const longest = Math.max(...chunks.map((chunk) => chunk.kvs?.length ?? 0));
     expect(longest).toBeLessThan(limits.responseReadBytes + LONGEST);
     expect(
       isSame(
-        chunks.flatMap((chunk) => chunk.kvs),
+        chunks.flatMap((chunk) => recordsOf(chunk.kvs)),
         kvs,
       ),
     ).toBe(true);
     expect(chunks.flatMap(({ last }) => last?.count ?? [])).toEqual([count]);
   },
 );
-
-test("the ranges of a transaction share that number", async () => {
-  const txnListsBytesMax = (100 * limits.recordOverheadBytes) / limits.responseObjectsShare;
-  const { store, close } = await openStore({ store: { txnListsBytesMax } });
-  onTestFinished(close);
-  for (let i = 0; i < 60; i++) store.put(putOf(`k${i}`, ""));
-  const ranges = [op.range(requestOf()), op.range(requestOf())];
-  const { responses } = store.txn(txnOf([op.put(putOf("z", "")), ...ranges]));
-  expect(responses.slice(1)).toMatchObject([{ kvs: { length: 60 } }, { kvs: { length: 40 } }]);
-});
