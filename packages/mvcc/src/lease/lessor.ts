@@ -23,8 +23,8 @@ export interface LessorOptions {
   readonly checkpointIntervalMs?: number | undefined;
   /** Whether checkpoints are written to the store: from cluster version 3.6 on. */
   readonly persistsCheckpoints?: () => boolean;
-  /** Called for each lease that is revoked, also after its expiry. */
-  readonly onRevoked?: ((id: LeaseId) => void) | undefined;
+  /** Is told of each lease that is granted, and of each that is revoked, also after its expiry. */
+  readonly observer?: { granted(id: LeaseId): void; ended(id: LeaseId): void };
   /** The counters of the lessor that this one replaces, so that counting continues. */
   readonly counters?: Omit<LessorCounters, "leases"> | undefined;
 }
@@ -66,7 +66,7 @@ export class Lessor implements LeaseAttachments {
   readonly #clock: Pick<Clock, "nowMs">;
   readonly #minTtlSeconds: number;
   readonly #persistsCheckpoints: () => boolean;
-  readonly #onRevoked: LessorOptions["onRevoked"];
+  readonly #observer: LessorOptions["observer"];
   readonly #leases = new Map<LeaseId, Lease>();
   #keys = new LeasedKeys();
   readonly #expiry = new ExpiryQueue();
@@ -81,7 +81,7 @@ export class Lessor implements LeaseAttachments {
     this.#clock = options.clock;
     this.#minTtlSeconds = options.minTtlSeconds;
     this.#persistsCheckpoints = options.persistsCheckpoints ?? (() => true);
-    this.#onRevoked = options.onRevoked;
+    this.#observer = options.observer;
     const { granted = 0, revoked = 0, renewed = 0 } = options.counters ?? {};
     this.#counters = { granted, revoked, renewed };
     this.#checkpoints = new CheckpointSchedule(options.checkpointIntervalMs);
@@ -128,6 +128,7 @@ export class Lessor implements LeaseAttachments {
     this.#leases.set(id, lease);
     this.#persist(lease);
     this.#counters.granted++;
+    this.#observer?.granted(id);
     if (this.#isPrimary) {
       const nowMs = this.#clock.nowMs();
       lease.expiryMs = nowMs + lease.ttlSeconds * MS_PER_SECOND;
@@ -153,7 +154,7 @@ export class Lessor implements LeaseAttachments {
     this.#checkpoints.remove(lease);
     this.#store.delete("lease", bigintToBytes(id));
     this.#counters.revoked++;
-    this.#onRevoked?.(id);
+    this.#observer?.ended(id);
     this.#settle(lease, "leaseNotFound");
   }
 

@@ -175,7 +175,7 @@ export async function replaceContent(
   // Reset in the same turn: the revision has jumped, and watchers lack the events in between.
   watchHub.reset();
   lessor.demote();
-  grantedLeases.retain(content.lessor);
+  grantedLeases.replaced(content.lessor);
   await alarms.load(content.buffered);
   await store.close();
   await buffered.close();
@@ -243,7 +243,7 @@ async function openContent(
     minTtlSeconds: minLeaseTtlSecondsOf(options),
     checkpointIntervalMs: options.leaseCheckpoints?.intervalMs,
     persistsCheckpoints: () => options.leaseCheckpoints?.persist === true || isFrom36(buffered),
-    onRevoked: (id) => grantedLeases.ended(id),
+    observer: grantedLeases,
     counters: counters?.lessor,
   });
   const store = await orClosed(buffered, async () => {

@@ -3,6 +3,9 @@ import { MemoryDisk } from "@kvorum/backends";
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import type { StreamCall, UnaryCall } from "@kvorum/grpc";
 import { expect, test } from "vitest";
+import { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.ts";
+import { Proposer } from "../../../replication/consensus/proposals/proposer.ts";
+import { FakeNode } from "../../../replication/consensus/testing/fake-node.ts";
 import { ClientMemory } from "../../../shared/admission/client-memory.ts";
 import { serverLimits } from "../../../shared/limits.ts";
 import { recordingLogger } from "../../../shared/observe/testing/recording-logger.ts";
@@ -26,6 +29,7 @@ async function memberOf(bytesMax: number, limits?: CountLimits) {
   const callOf = (address: string) => ({ peer: { address }, metadata: new Map() }) as never;
   const proposed: ProposalOwner[] = [];
   const proposer = { propose: (_: unknown, __: unknown, one: ProposalOwner) => proposed.push(one) };
+  let lastId = 0n;
   const identities = { follow() {} };
   const methods = new Map([
     ...new LeaseService({
@@ -35,7 +39,7 @@ async function memberOf(bytesMax: number, limits?: CountLimits) {
       proposer,
       identities,
       limits: { largeJobsMax: 1 },
-      ids: { next: () => 1n },
+      ids: { next: () => ++lastId },
       quota: { allows: () => true },
       responder: { withHeader() {} },
     } as unknown as LeaseServiceOptions).methods(),
@@ -51,6 +55,7 @@ async function memberOf(bytesMax: number, limits?: CountLimits) {
     const method = methods.get("/etcdserverpb.Lease/LeaseGrant")!;
     const call = Object.assign(callOf(client) as UnaryCall, { respond() {}, fail() {} });
     if (method.kind === "unary") method.handle(call, Buffer.of());
+    return call;
   };
   /** Applies the oldest grant. */
   const apply = (id: bigint) => {
@@ -112,6 +117,29 @@ test("a lease stops counting when it fails, is revoked, or is missing from a sna
     clock.run(1_000),
   ]);
   expect(count()).toBe(0);
+});
+
+test("a grant that its client has given up counts if it is applied, however late", async () => {
+  const { clock, opened, shares, proposer, grant } = await memberOf(1e6);
+  const count = () => shares.holdersOf("leases").of("ann");
+  const node = new FakeNode();
+  const ids = new ProposalIds({ memberId: 1n, wallMs: 0 });
+  const limits = { requestBytesMax: 100, requestTimeoutMs: 7_000 };
+  const real = new Proposer({ node, ids, clock, ...limits, wake() {} });
+  Object.assign(proposer, { propose: real.propose.bind(real) });
+  const [unsent, cancelled] = [grant("ann"), grant("ann"), grant("ann")];
+  Object.assign(unsent, { cancelled: true });
+  real.flush();
+  expect(count()).toBe(2);
+
+  Object.assign(cancelled, { cancelled: true });
+  const ttl = opened.lessor.grant(2n, 60);
+  real.take(ids.high, ids.nextLow() - 2)!.applied({ kind: "leaseGrant", id: 2n, ttl });
+  clock.advance(8_000);
+  real.expire();
+  expect(count()).toBe(1);
+  opened.lessor.grant(3n, 60);
+  expect(count()).toBe(2);
 });
 
 test("a client's watches and calls are refused at the budget, and another's are not", async () => {

@@ -99,24 +99,24 @@ export class LeaseService {
     const encoded = LeaseGrantRequest.encode(request).finish();
     this.#asUser(call, (who) => {
       const client = shares.admitLease(call);
-      proposer.propose(ProposalField.leaseGrant, encoded, this.#grantOwner(call, client), who);
+      const owner = this.#grantOwner(call, client, request.ID);
+      proposer.propose(ProposalField.leaseGrant, encoded, owner, who);
       // Counted last, since the proposer throws some of its refusals.
-      opened.grantedLeases.proposed(client);
+      opened.grantedLeases.proposed(client, request.ID);
     });
   }
 
   /** Responds to a grant, and settles it in the client's count. */
-  #grantOwner(call: UnaryCall, client: string): ProposalOwner {
+  #grantOwner(call: UnaryCall, client: string, id: LeaseId): ProposalOwner {
     const { opened, responder } = this.#options;
     return ownerOfCall(call, {
       applied(response) {
         assert(response.kind === "leaseGrant", `a grant got a response of kind ${response.kind}`);
-        const { id, ttl } = response;
-        opened.grantedLeases.settled(client, opened.lessor.has(id) ? id : undefined);
-        const body = { header: undefined, ID: id, TTL: ttl, error: "" };
+        opened.grantedLeases.settled(client, id, { isGranted: true });
+        const body = { header: undefined, ID: id, TTL: response.ttl, error: "" };
         call.respond(responder.withHeader(LeaseGrantResponse.encode(body).finish()));
       },
-      failed: () => opened.grantedLeases.settled(client, undefined),
+      failed: () => opened.grantedLeases.settled(client, id, { isGranted: false }),
     });
   }
 
