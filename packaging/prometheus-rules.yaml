@@ -21,7 +21,7 @@ groups:
           summary: "{{ $labels.instance }} can't be scraped."
           description: Run kvorumctl check cluster, and see docs/operations/recovery.md.
 
-      # All targets of a cluster have gone within the last day, or no member is scraped at all.
+      # All targets of a cluster have gone within the last day, or no target is a member at all.
       # If a new cluster id has appeared in the namespace since then, the cluster was restored.
       - alert: KvorumClusterNotScraped
         expr: |
@@ -40,7 +40,7 @@ groups:
                 )
               )
             )
-          ) or absent_over_time(kvorum:member_scraped:timestamp[1d])
+          ) or (absent_over_time(kvorum:member_scraped:timestamp[1d]) and on () up)
         for: 3m
         labels: { severity: critical }
         annotations:
