@@ -70,7 +70,7 @@ export function wait(reason: string): Wait {
 /**
  * A URL is a member's own if no other process responds there, and the member advertises it or has
  * all of its addresses. One IP family is enough, since a member may listen on only one.
- * @param sightings of one URL, at least one of which is of an empty member
+ * @param sightings those of one URL, with at least one of an empty member
  */
 function responderOf(sightings: readonly Sighting[]): Listed {
   const { url } = sightings[0]!;

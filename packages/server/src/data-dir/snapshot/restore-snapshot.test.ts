@@ -294,11 +294,11 @@ describe("a restore that fails half-way", () => {
   test.each([
     ["engine.json", "write"],
     ["0.tmp", "write"],
-    [".wal", "write"],
+    ["0.tmp", "rename"],
     [".snap", "write"],
     ["member", "rename"],
   ] as const)(
-    "at %s leaves nothing that a member would start from",
+    "at %s (%s) leaves nothing that a member would start from",
     async (pathPart, operation) => {
       // Opening the snapshot itself reads only.
       fs.inject({ operation, code: "ENOSPC", pathPart, times: 1 });

@@ -161,7 +161,8 @@ export class ArchiveWatch implements BackupWatch {
     const words = Object.entries(flags).map(([flag, value]) => `--${flag} ${shellWord(value)}`);
     return (
       `see "kvorumutl backup list ${url}". Then stop this member, empty its data directory, run ` +
-      `"kvorumutl backup restore ${url} --timeline TIMELINE ${words.join(" ")}", and start it`
+      `"kvorumutl backup restore ${url} --timeline TIMELINE ${words.join(" ")}", and start it. ` +
+      "Both commands need this member's backup key and S3 flags, if it has any"
     );
   }
 }
