@@ -43,6 +43,8 @@ const FOREIGN_FLAGS = new Set([
   "max-old-space-size",
   "system",
   "now",
+  "no-block",
+  "uid",
   "target",
 ]);
 

@@ -21,7 +21,7 @@ import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 
 /**
- * The lab of docs/cluster-lab.md: three members, certificates everywhere, a snapshot, all data
+ * The lab of docs/cluster-lab.md, with certificates: three members, a snapshot, all data
  * directories deleted, each member restored, and everything there again.
  */
 

@@ -16,7 +16,7 @@ export function whyNoCertificates(): string | undefined {
   return findOnPath("openssl") === undefined ? "no openssl on PATH" : undefined;
 }
 
-/** Makes ca.pem, and cert.pem with key.pem for 127.0.0.1, in `directory`, as docs/cluster-lab.md does. */
+/** Makes ca.pem, and cert.pem with key.pem for 127.0.0.1, in `directory`. */
 export function makeCertificates(directory: string): Certificates {
   openssl(directory, [
     ...["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"],
