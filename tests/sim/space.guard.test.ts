@@ -273,6 +273,18 @@ describe("on a small volume", () => {
     await member.put("a", LARGE);
     expect([member.alarms, member.machine.faults]).toEqual([0, []]);
   });
+
+  test("a copy still fits after long keys have been deleted, which doubles the store", async () => {
+    const member = await start("off");
+    const fill = async () => {
+      for (let i = 0; i < 200; i++) await member.put(`live/${i}${"k".repeat(100_000)}`, EMPTY);
+    };
+    await expect(fill()).rejects.toThrow(REFUSED);
+    await member.deleteSome("live0");
+    await member.wait(1);
+    const { dbSize } = member.machine.member.status();
+    expect(2 * dbSize + member.machine.fileSystem.occupiedBytes).toBeLessThan(member.volumeBytes);
+  });
 });
 
 describe("the alarm", () => {

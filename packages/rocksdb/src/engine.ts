@@ -36,6 +36,8 @@ export const engine = defineEngine({
   compactsDuringWrites: true,
   copiesWrites: true,
   blindDeletes: true,
+  // Each flush begins a WAL of 1.1 times `writeBuffer`, while the old one still exists.
+  preallocatedBytes: 40_000_000,
   fileForm: library.versions.rocksdb,
   settings: {
     compression: ["zstd", "lz4", "snappy", "none"],

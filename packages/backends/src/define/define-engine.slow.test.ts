@@ -270,7 +270,12 @@ test("without stat, the space for a copy is estimated from the files and the del
 });
 
 test("the hints of a definition are capabilities", () => {
-  const hints = { deletedBytesMax: 1_000, blindDeletes: true, costlyCommits: true };
+  const hints = {
+    deletedBytesMax: 1_000,
+    blindDeletes: true,
+    costlyCommits: true,
+    preallocatedBytes: 1,
+  };
   const engine = defineEngine({ name: "hinted", ...hints, open: storeInMemory });
   expect(engine.capabilities).toMatchObject(hints);
 });

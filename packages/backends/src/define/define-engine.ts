@@ -63,11 +63,13 @@ function engineWith(
 ): DefinedEngine {
   const { settings, values } = settingsOf(definition, given);
   const { persistent = true, deletedBytesMax, blindDeletes, costlyCommits } = definition;
+  const { preallocatedBytes } = definition;
   const capabilities: Capabilities = {
     persistent,
     ...(deletedBytesMax !== undefined && { deletedBytesMax }),
     ...(blindDeletes !== undefined && { blindDeletes }),
     ...(costlyCommits !== undefined && { costlyCommits }),
+    ...(preallocatedBytes !== undefined && { preallocatedBytes }),
   };
   return ownEngine<DefinedEngine>({
     name: definition.name,

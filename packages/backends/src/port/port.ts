@@ -69,6 +69,8 @@ export interface CommitHints {
   readonly blindDeletes?: boolean;
   /** Even a small commit may be slow, so a backlog should be written in larger commits. */
   readonly costlyCommits?: boolean;
+  /** A commit may preallocate this much disk space for a new file, so a member keeps it free. */
+  readonly preallocatedBytes?: number;
 }
 
 /** What an engine can do, declared by it; callers branch on these and never on an engine's name. */

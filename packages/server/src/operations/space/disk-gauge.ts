@@ -12,6 +12,8 @@ export interface DiskGaugeOptions {
   /** Infinity without a quota. */
   readonly quotaBytes: number;
   readonly walDirectory: string;
+  /** As the engine's capability. */
+  readonly preallocatedBytes: number;
   /** Undefined if the engine keeps nothing on the disk. */
   readonly store: () => StoreOnDisk | undefined;
   /** What the WAL has written since the start. */
@@ -26,6 +28,8 @@ export interface StoreOnDisk {
   readonly sizeBytes: number;
   /** The part that a defragmentation would copy. */
   readonly usedBytes: number;
+  /** What a deletion of all keys would add. */
+  readonly deletionBytes: number;
   readonly isDefragmenting: boolean;
 }
 
@@ -81,12 +85,13 @@ export class DiskGauge {
   }
 
   async #measure(): Promise<void> {
-    const { fs, walDirectory, quotaBytes, onMeasured } = this.#options;
+    const { fs, walDirectory, quotaBytes, preallocatedBytes, onMeasured } = this.#options;
     const writtenBytes = this.#options.writtenBytes();
     const store = this.#options.store();
     const sizes = await segmentSizes(fs, walDirectory);
     const walFreeBytes = (await fs.freeBytes?.(walDirectory)) ?? Infinity;
-    const freeBytes = (store && (await fs.freeBytes?.(store.directory))) ?? Infinity;
+    const storeFreeBytes = (store && (await fs.freeBytes?.(store.directory))) ?? Infinity;
+    const freeBytes = storeFreeBytes - preallocatedBytes;
     const bound = walBound(sizes, { freeBytes: walFreeBytes, quotaBytes });
     this.#measured.writtenBytes = writtenBytes;
     this.#segmentBytes = bound.segmentBytes;
@@ -95,7 +100,8 @@ export class DiskGauge {
     this.#spareBytes = Math.min(walFreeBytes, freeBytes - (store ? reserveOf(store) : 0));
     this.#spareBytes -= fixedBytes;
     if (store?.isDefragmenting === false) {
-      const totalBytes = freeBytes + store.sizeBytes;
+      const keptBytes = fixedBytes + reserveOf({ ...store, sizeBytes: 0, usedBytes: 0 });
+      const totalBytes = Math.max(freeBytes + store.sizeBytes - keptBytes, fixedBytes);
       this.storeBytesMax = Math.max(totalBytes / 3, (totalBytes - diskLimits.copyMarginBytes) / 2);
     }
     onMeasured(bound);
@@ -106,12 +112,13 @@ export class DiskGauge {
  * The free space that deletions, a compaction and a defragmentation need. A large store can't count
  * on space for a copy, but it reuses its free pages, so it needs less the more it has of them.
  */
-function reserveOf({ sizeBytes, usedBytes, isDefragmenting }: StoreOnDisk): number {
+function reserveOf({ sizeBytes, usedBytes, deletionBytes, isDefragmenting }: StoreOnDisk): number {
   const { reserveFactor, reserveBytesMax } = diskLimits;
-  const unusedShare = 1 - usedBytes / Math.max(1, sizeBytes);
+  const unusedShare = (sizeBytes - usedBytes) / Math.max(1, sizeBytes);
   const bytesMax = reserveBytesMax * Math.max(1 / 4, 1 - 3 * unusedShare);
+  const copyBytes = Math.min(reserveFactor * (usedBytes + deletionBytes), bytesMax);
   // A running defragmentation has already taken its part.
-  return Math.min(reserveFactor * usedBytes, bytesMax) / (isDefragmenting ? 2 : 1);
+  return deletionBytes + copyBytes / (isDefragmenting ? 2 : 1);
 }
 
 /** The disk space of each segment, newest first. */

@@ -18,6 +18,10 @@ export const spaceLimits = {
   overheadFactorMax: 8,
   /** However large the refused write was, a NOSPACE ends a little below this share. */
   leftShareMin: 0.75,
+  /** The keys are measured again after writes of this fraction of the store. */
+  keyScanGrowth: 0.25,
+  /** What a tombstone takes beside its key. Source: a revision key of 18 bytes, and the field's tag. */
+  tombstoneOverheadBytes: 20,
   /** The pause after a defragmentation that failed or did not help. It doubles each time. */
   retryMsMin: 5_000,
   retryMsMax: 600_000,
@@ -41,9 +45,9 @@ export const diskLimits = {
   /** Segments are cut early, so that this many fit into the WAL's bound, but not below this size. */
   walSegments: 8,
   segmentBytesMin: 256 * 1024,
-  /** What stays free beside a large store and its copy. It exceeds the largest reserve. */
-  copyMarginBytes: 256_000_000,
-  /** The reserve for each byte that the store uses: a copy, and the tombstones of a deletion. */
+  /** What stays free beside a large store and its copy. It exceeds `reserveBytesMax`. */
+  copyMarginBytes: 180_000_000,
+  /** The reserve for each byte that the store uses: a copy, and the pages of a compaction. */
   reserveFactor: 1.25,
   /** Source: a step of LevelDB's defragmentation needs 128 MiB. */
   reserveBytesMax: 160 * 1024 * 1024,

@@ -1,6 +1,8 @@
 import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 import { spaceLimits } from "./limits.ts";
 
+type KeySizesVisitor = Parameters<OpenedStore["store"]["visitKeySizes"]>[1];
+
 export interface SpaceReading {
   /** The quota, or what the disk can hold if that is less. It may be infinity. */
   readonly quotaBytes: number;
@@ -10,6 +12,8 @@ export interface SpaceReading {
   readonly unusedBytes: number;
   /** What the tombstones take that the last compaction had to keep; see `measureTombstones`. */
   readonly tombstoneBytes: number;
+  /** What the tombstones of all live keys would take; see `measureKeys`. */
+  readonly deletionBytes: number;
   /** Whether the files hold no deleted records. */
   readonly isClean: boolean;
   /** How many bytes of records fit into the quota; infinity while the store is far from it. */
@@ -37,6 +41,8 @@ export class SpaceGauge {
   #hiddenBytes = 0;
   /** The records' bytes of the tombstones that the compaction at `revision` has kept. */
   #tombstones = { revision: -1, bytes: 0 };
+  /** The average tombstone of a live key, and at how many bytes ever written it is outdated. */
+  #keys = { tombstoneBytes: 0, dueAtBytes: 0 };
 
   constructor(opened: Pick<OpenedStore, "store" | "buffered">, quotaBytes: () => number) {
     this.#opened = opened;
@@ -51,6 +57,7 @@ export class SpaceGauge {
       this.#cleanAtBytes = store.compactRevision < 0 ? 0 : undefined;
       this.#hiddenBytes = 0;
       this.#tombstones = { revision: -1, bytes: 0 };
+      this.#keys.dueAtBytes = 0;
     }
     if (store.compactRevision !== this.#tombstones.revision && !store.isCompacting)
       this.#tombstones.bytes = 0;
@@ -65,11 +72,13 @@ export class SpaceGauge {
     const assumedBytes =
       this.#cleanAtBytes === undefined ? spaceLimits.unknownShare * sizeBytes : this.#hiddenBytes;
     const isMeasurable = sizeBytes >= spaceLimits.measurableShare * quotaBytes;
+    const inEngine = (bytes: number) => usedBytes * Math.min(1, bytes / Math.max(1, heldBytes));
     return {
       quotaBytes,
       sizeBytes,
       unusedBytes: Math.max(sizeBytes - usedBytes, assumedBytes),
-      tombstoneBytes: usedBytes * Math.min(1, this.#tombstones.bytes / Math.max(1, heldBytes)),
+      tombstoneBytes: inEngine(this.#tombstones.bytes),
+      deletionBytes: inEngine(this.#keys.tombstoneBytes * store.stat().keys),
       isClean,
       capacityBytes: isMeasurable ? quotaBytes / this.#factor : Infinity,
       compactedBytes,
@@ -88,18 +97,35 @@ export class SpaceGauge {
     if (this.#tombstones.revision === revision) return;
     const tombstones = { revision, bytes: 0 };
     this.#tombstones = tombstones;
-    const isOutdated = () => this.#opened.store !== store || store.compactRevision !== revision;
+    await this.#scan(signal, (_key, _sizes, retainedBytes) => (tombstones.bytes += retainedBytes));
+  }
+
+  /** Measures the live keys' lengths, unless little was written since the last time. */
+  async measureKeys(signal: AbortSignal): Promise<void> {
+    const { sizes } = this.#opened.buffered;
+    const writtenBytes = sizes.heldBytes + sizes.removed().bytes;
+    if (writtenBytes <= this.#keys.dueAtBytes) return;
+    const dueAtBytes = writtenBytes + spaceLimits.keyScanGrowth * sizes.heldBytes;
+    this.#keys.dueAtBytes = Infinity;
+    let [keys, bytes] = [0, 0];
+    await this.#scan(signal, (key, { liveBytes }) => {
+      if (liveBytes === 0) return;
+      keys++;
+      bytes += key.length + spaceLimits.tombstoneOverheadBytes;
+    });
+    this.#keys = { tombstoneBytes: bytes / Math.max(1, keys), dueAtBytes };
+  }
+
+  async #scan(signal: AbortSignal, visitor: KeySizesVisitor): Promise<void> {
+    const opened = this.#opened;
+    const { store } = opened;
     const reader = {
       sharesTurns: true,
       get cancelled() {
-        return signal.aborted || isOutdated();
+        return signal.aborted || opened.store !== store;
       },
     };
-    await store.visitKeySizes(
-      [{ start: "", end: undefined }],
-      (_key, _sizes, retainedBytes) => (tombstones.bytes += retainedBytes),
-      reader,
-    );
+    await store.visitKeySizes([{ start: "", end: undefined }], visitor, reader);
   }
 
   /** Runs a defragmentation, and then measures the engine's overhead anew. */

@@ -168,8 +168,9 @@ export class MemberSpace implements QuotaRules {
     if (isWorthwhile && !maintenance.isDefragmenting) this.#defragmenter.look(space).catch(onFault);
     if (this.#compactsForSpace || this.#disk.isLow) this.#others.look();
     if (!this.#isStarted) return;
-    if (isAbove(space, spaceLimits.fullShare))
-      this.#gauge.measureTombstones(this.#stopping.signal).catch(onFault);
+    const { signal } = this.#stopping;
+    if (this.#disk.isLow) this.#gauge.measureKeys(signal).catch(onFault);
+    if (isAbove(space, spaceLimits.fullShare)) this.#gauge.measureTombstones(signal).catch(onFault);
     const hasSpace =
       space.sizeBytes - space.tombstoneBytes <= spaceLimits.fullShare * this.#leftQuotaBytes() &&
       this.hasDiskFor(quota.refusedBytes + diskLimits.endMarginBytes);
@@ -184,14 +185,16 @@ export class MemberSpace implements QuotaRules {
       const directory = opened.engineDirectory;
       if (directory === undefined) return undefined;
       const { sizeBytes, sizeInUseBytes } = opened.buffered.stat();
-      const usedBytes = Math.max(0, sizeInUseBytes - this.#gauge.read().tombstoneBytes);
+      const { tombstoneBytes, deletionBytes } = this.#gauge.read();
+      const usedBytes = Math.max(0, sizeInUseBytes - tombstoneBytes);
       const { isDefragmenting } = maintenance;
-      return { directory, sizeBytes, usedBytes, isDefragmenting };
+      return { directory, sizeBytes, usedBytes, deletionBytes, isDefragmenting };
     };
     return new DiskGauge({
       ...options,
       quotaBytes: this.#quotaBytes,
       walDirectory: disk.dataDir.walDirectory,
+      preallocatedBytes: disk.backend.capabilities.preallocatedBytes ?? 0,
       store,
       writtenBytes: () => disk.log.writes.bytes,
       unwrittenBytes: () =>
