@@ -108,7 +108,7 @@ const HARMLESS: ReadonlySet<FlagName> = new Set([
 function isProtection({ name, section, yaml }: Known): boolean {
   if (HARMLESS.has(name)) return false;
   const isOfSection = section === "Security" || section === "Auth";
-  return isOfSection || /^(backup|audit)-|\.(secure|auth)\./.test(yaml ?? "");
+  return isOfSection || /^(backup|audit|limits)-|\.(secure|auth)\./.test(yaml ?? "");
 }
 
 function isTextLost(flag: Known, text: string, inForce: InForce): boolean {
