@@ -148,6 +148,25 @@ groups:
           description: Run kvorumctl du. Then compact, delete keys, or raise the quota.
 
       # Every member reports the alarms of all members.
+      - alert: KvorumPrefixNearLimit
+        expr: |
+          (kvorum_limit_used{client=""} / kvorum_limit > 0.85)
+          * ignoring (raft_cluster, prefix, limit)
+          group_left (raft_cluster) kvorum_cluster_info
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.prefix }} has used more than 85 % of its limit of {{ $labels.limit }} on {{ $labels.instance }}."
+          description: Run kvorumctl du and top. Then stop the writer, delete keys, or raise the limit.
+
+      - alert: KvorumLimitsFileInvalid
+        expr: kvorum_cluster_info and ignoring (raft_cluster) kvorum_limits_file_valid == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} can't use its changed limits file, and keeps the former limits."
+          description: Its log names the mistake. Correct the file now, since the next start fails with it.
+
       - alert: KvorumAlarm
         expr: |
           max by (cluster, namespace, raft_cluster, alarm_type) (

@@ -6,6 +6,7 @@ import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { fileOf, issue } from "../../packages/server/src/shared/tls/testing/issue.ts";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { limitsFile } from "../support/limits-file.ts";
 import { ctlAt } from "../support/on-call.ts";
 import { launchKvorum } from "../support/processes.ts";
 import {
@@ -31,8 +32,9 @@ const NEED_TROUBLE = [
 async function start(engines: readonly string[], args: readonly string[]): Promise<TestCluster> {
   const cluster = await TestCluster.create({ programs: engines.map(kvorumOn) });
   onTestFinished(() => cluster.stop("SIGKILL"));
+  const limits = `--limits-file=${limitsFile("prefixes: { /a/: { keys: 1 } }").path}`;
   for (const { spec } of cluster.members) {
-    Object.assign(spec, { args: [...args, `--audit-log=${spec.dataDir}.audit`] });
+    Object.assign(spec, { args: [...args, limits, `--audit-log=${spec.dataDir}.audit`] });
   }
   await cluster.launchAll();
   return cluster;
