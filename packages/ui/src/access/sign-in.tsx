@@ -70,20 +70,23 @@ export function SignIn() {
           <button type="submit" class="main" aria-disabled={isBusy.value}>
             {isBusy.value ? "Signing in …" : "Sign in"}
           </button>
-          {session.isLocked && shell.hasUnfinishedWork ? (
-            <ConfirmButton
-              label="Cancel"
-              question="Really discard unsaved changes"
-              onConfirm={() => session.giveUp()}
-            />
-          ) : (
-            <button type="button" onClick={() => session.giveUp()}>
-              Cancel
-            </button>
-          )}
+          <CancelButton />
         </p>
       </form>
     </dialog>
+  );
+}
+
+/** Cancelling ends a locked session, so the button asks first if that would lose work. */
+function CancelButton() {
+  const { session, hasUnfinishedWork } = useShell();
+  const cancel = () => session.giveUp();
+  return session.isLocked && hasUnfinishedWork ? (
+    <ConfirmButton label="Cancel" question="Really discard unsaved changes" onConfirm={cancel} />
+  ) : (
+    <button type="button" onClick={cancel}>
+      Cancel
+    </button>
   );
 }
 

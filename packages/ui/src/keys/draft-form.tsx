@@ -71,12 +71,7 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
           text.value = changed;
         }}
       />
-      {seen === undefined || !draft.showsReplaced.value ? null : (
-        <>
-          <h2>From the present value to yours</h2>
-          <Difference before={seen.value} after={draft.value ?? ""} />
-        </>
-      )}
+      <ReplacedValue draft={draft} />
       <LeaseNote draft={draft} />
       {problem.value === undefined ? null : <p class="warning">{problem}</p>}
       {error.value === undefined ? null : <Failure error={error.value} />}
@@ -92,6 +87,17 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
         </button>
       </p>
     </form>
+  );
+}
+
+function ReplacedValue({ draft }: { readonly draft: Draft }) {
+  const seen = draft.seen.value;
+  if (seen === undefined || !draft.showsReplaced.value) return null;
+  return (
+    <>
+      <h2>From the present value to yours</h2>
+      <Difference before={seen.value} after={draft.value ?? ""} />
+    </>
   );
 }
 

@@ -32,7 +32,6 @@ export function TreeView(props: TreeViewProps) {
   const active = useSignal<ActiveLine>({ id: chosen ? `k${chosen}` : listPlace.rowId, at: 0 });
   const hasFocus = useRef(false);
   const activeAt = placeOf(active.value, rows);
-
   useEffect(() => {
     const line = list.current?.children[activeAt];
     const { activeElement, body } = document;
@@ -40,7 +39,6 @@ export function TreeView(props: TreeViewProps) {
     if (activeElement !== body && !list.current?.contains(activeElement)) hasFocus.current = false;
     if (hasFocus.current && line instanceof HTMLElement) line.focus();
   }, [activeAt, rows]);
-
   const moveTo = (row: Row, at: number) => {
     active.value = { id: row.id, at };
     listPlace.rowId = row.id;
