@@ -278,3 +278,17 @@ test.each([{ limit: -1 }, { sortTarget: By.MOD }])(
     expect(chunks.flatMap(({ last }) => last?.count ?? [])).toEqual([count]);
   },
 );
+
+test("a compaction that waits for a walk leaves time to keep its response", async () => {
+  const { store } = opened;
+  for (let i = 0; i < 9_000; i++) store.put(putOf(`m${i}`, ""));
+  await opened.buffered.flush();
+  const all = { key: "m", rangeEnd: "n" };
+  const walk = store.range(rangeOf(all), { cancelled: false, allowanceBytes: 100 });
+  const { done } = store.compact(store.deleteRange(deleteOf(all)).revision);
+  expect(walk).toBeInstanceOf(Promise);
+  const { kvs } = await walk;
+  kvs.keep();
+  await done;
+  expect(recordsOf(kvs)).toHaveLength(9_000);
+});
