@@ -59,6 +59,8 @@ export interface SendBufferState {
   readonly isFull?: boolean;
   /** The connection or the server is congested: send smaller chunks where possible. */
   readonly isCongested?: boolean;
+  /** The server has so much queued that a list gains nothing by being read ahead. */
+  readonly isBacklogged?: boolean;
   /** Call while `isShort`. Calls back once, when budget is free again or the connection ends. */
   whenFree(callback: () => void): void;
 }

@@ -54,6 +54,10 @@ export class SendBudget implements SendBufferState {
     return sender.queuedBytes > Math.max(bytesMax - keptFree, crowding.shareMin * bytesMax);
   }
 
+  get isBacklogged(): boolean {
+    return this.#host.context.queued.bytes > portions.backlogBytes;
+  }
+
   /** See `UnaryCall.allowanceBytes`. */
   get allowanceBytes(): number {
     const { limits, queued } = this.#host.context;

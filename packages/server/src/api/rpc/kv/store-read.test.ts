@@ -1,7 +1,8 @@
 import { SimulatedClock } from "@kvorum/base";
+import { mvccLimits } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
 import { WorkQueue } from "../../../shared/admission/work-queue.ts";
-import { StoreRead } from "./store-read.ts";
+import { RANGE, StoreRead, TXN } from "./store-read.ts";
 
 test("only the first reads in flight are time-sliced, so that slots stay free", () => {
   const readQueue = new WorkQueue("reads", new SimulatedClock());
@@ -19,4 +20,13 @@ test("only the first reads in flight are time-sliced, so that slots stay free", 
     ).ready();
   }
   expect(shares).toEqual([...Array(8).fill(true), false, false]);
+});
+
+test("behind a backlog a range reads one batch ahead, and a transaction its whole allowance", () => {
+  const allowanceOf = (query: object, isBacklogged: boolean) => {
+    const call = { allowanceBytes: 5e6, peer: { sendBuffer: { isBacklogged } } };
+    return new StoreRead(call as never, { query } as never, {} as never).allowanceBytes;
+  };
+  const allowances = [allowanceOf(RANGE, false), allowanceOf(RANGE, true), allowanceOf(TXN, true)];
+  expect(allowances).toEqual([5e6, mvccLimits.batchBytes, 5e6]);
 });

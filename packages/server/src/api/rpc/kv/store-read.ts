@@ -1,6 +1,6 @@
 import type { ApiError, etcdserverpb, RawResponse } from "@kvorum/api";
 import type { UnaryCall } from "@kvorum/grpc";
-import type { RangeReader } from "@kvorum/mvcc";
+import { mvccLimits, type RangeReader } from "@kvorum/mvcc";
 import type { ReadOwner } from "../../../replication/consensus/read-index.ts";
 import type { WorkQueue } from "../../../shared/admission/work-queue.ts";
 import { refuse } from "../../../state-machine/auth/auth-applier.ts";
@@ -42,8 +42,15 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
     return this.#call.cancelled;
   }
 
+  /**
+   * A range that would only wait behind other responses is read as it is sent. A transaction is not,
+   * since each of its lists would then take a turn of the event loop.
+   */
   get allowanceBytes(): number | undefined {
-    return this.#call.allowanceBytes;
+    const { allowanceBytes, peer } = this.#call;
+    const waits = this.#query.hasOneList && peer.sendBuffer?.isBacklogged === true;
+    if (allowanceBytes === undefined || !waits) return allowanceBytes;
+    return Math.min(allowanceBytes, mvccLimits.batchBytes);
   }
 
   get defersLarge(): boolean | undefined {
@@ -93,7 +100,7 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
 
   /** Short reads respond at once; long ones yield to other requests and respond later. */
   #read(isTrial: boolean, respond: (response: RawResponse) => void): void | Promise<void> {
-    const { allowanceBytes, defersLarge } = this.#call;
+    const { allowanceBytes, defersLarge } = this;
     // A trial run poses as a cancelled reader, so it stops where it would first yield.
     const reader = isTrial ? { cancelled: true, allowanceBytes, defersLarge } : this;
     const response = this.#query.read(this.#options.opened.store, this.#request, reader);
@@ -115,6 +122,7 @@ export class StoreRead<Request> implements ReadOwner, RangeReader {
 
 /** What differs between a range and a read-only transaction. */
 interface Query<Request> {
+  readonly hasOneList: boolean;
   /** @returns whether the read waits for its records to be prefetched */
   gather(store: OpenedStore["store"], read: StoreRead<Request>, request: Request): boolean;
   read(
@@ -131,12 +139,14 @@ interface Query<Request> {
 }
 
 export const RANGE: Query<etcdserverpb.RangeRequest> = {
+  hasOneList: true,
   gather: (store, read, request) => store.gatherRange(read, request),
   read: (store, request, reader) => store.range(request, reader),
   refusal: (refusals, who, request) => refusals.range(who, request),
 };
 
 export const TXN: Query<etcdserverpb.TxnRequest> = {
+  hasOneList: false,
   gather: (store, read, request) => store.gatherTxn(read, request),
   read: (store, request, reader) => store.readTxn(request, reader),
   refusal: (refusals, who, request) => refusals.txn(who, request),
