@@ -8,7 +8,12 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { parseEnv, promisify } from "node:util";
-import { reservePort, scratchDirectory, startProcess } from "@kvorum/base/testing";
+import {
+  reservePort,
+  scratchDirectory,
+  startProcess,
+  type TestProcess,
+} from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { parse } from "yaml";
 import { whyNoCertificates } from "../support/cluster-certificates.ts";
@@ -16,6 +21,8 @@ import { testUnless } from "../support/skip.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const run = promisify(execFile);
+
+const HOSTS = ["a", "b", "c"];
 
 /** These need root. A member's start is left to `start`. */
 const WITHOUT_ROOT = 'sudo() { case $1 in useradd|chown|systemctl) ;; *) "$@";; esac; }';
@@ -62,16 +69,22 @@ class Site {
     await this.bash("tar czf kvorum-1.tar.gz release; mkdir -p mnt/backup");
   }
 
-  /** Installs the member by the page's commands, and starts it as its unit says. */
-  async start(host: string, commands: string): Promise<void> {
+  /** Installs the member by the page's commands. */
+  async install(host: string, commands: string): Promise<void> {
     await this.bash(`
       mkdir -p ${host}/{opt,etc/default,etc/systemd/system,var/lib/kvorum}
       cp kvorum-1.tar.gz ${host}; cp -r cluster/${host} ${host}/member`);
     await this.bash(this.localize(commands, host), host);
-    const inHost = (path: string) => join(this.directory, host, path);
-    const config = inHost("etc/kvorum/kvorum.yaml");
+    const config = join(this.directory, host, "etc/kvorum/kvorum.yaml");
     writeFileSync(config, this.localize(readFileSync(config, "utf8"), host));
-    const unit = readFileSync(inHost("etc/systemd/system/kvorum.service"), "utf8");
+  }
+
+  /** Starts the member as its unit says. */
+  start(host: string): TestProcess {
+    const unit = readFileSync(
+      join(this.directory, host, "etc/systemd/system/kvorum.service"),
+      "utf8",
+    );
     const setting = (name: string) => this.localize(unit, host).match(`\n${name}=-?(.*)`)![1]!;
     const variables = `${setting("Environment")}\n${readFileSync(setting("EnvironmentFile"))}`;
     const member = startProcess(setting("ExecStart"), [], {
@@ -82,25 +95,27 @@ class Site {
       if (task.result?.state === "fail") console.log(member.log());
       await member.stop("SIGKILL");
     });
+    return member;
   }
 }
 
 const notLinux = process.platform === "linux" ? undefined : "only Linux has 127.0.0.2";
 
 testUnless(notLinux ?? whyNoCertificates())(
-  "the page's commands give a cluster with users, a backup, limits and metrics",
+  "the page's commands give a cluster with users, a backup, limits and metrics, which outlives its disks",
   async () => {
     const page = readFileSync(join(root, "docs/operations/production.md"), "utf8");
     const blocks = [...page.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, code]) => code!);
-    expect(blocks).toHaveLength(4);
-    const [settings, member, users, prometheus] = blocks as [string, string, string, string];
+    expect(blocks).toHaveLength(5);
+    const [settings = "", member = "", users = "", prometheus = "", lostDisks = ""] = blocks;
     const ports = new Map<string, number>();
     for (const port of ["2379", "2380", "2381"]) ports.set(port, await reservePort());
     const site = new Site(ports);
     await site.makeArchive();
 
     await site.bash(site.localize(settings));
-    for (const host of ["a", "b", "c"]) await site.start(host, member);
+    for (const host of HOSTS) await site.install(host, member);
+    const members = HOSTS.map((host) => site.start(host));
     const shell = (commands: string) =>
       site.bash(site.localize(`${settings.split("\n")[0]}\n${commands}`), "cluster");
     expect(await shell(users)).toContain("Authentication Enabled");
@@ -110,8 +125,12 @@ testUnless(notLinux ?? whyNoCertificates())(
         --cert ${user}/cert.pem --key ${user}/key.pem ${words}`);
     expect(await ctl("app", "put app/key value")).toBe("OK\n");
     await expect(ctl("app", "put other value")).rejects.toThrow("permission denied");
-    const verify = "./kvorumutl backup verify file:///mnt/backup --backup-key-file backup.key";
-    await expect.poll(() => shell(verify), { interval: 1_000 }).toBeTruthy();
+    // That put made revision 2.
+    const verify =
+      "./kvorumutl backup verify file:///mnt/backup --backup-key-file backup.key -w json";
+    await expect
+      .poll(async () => JSON.parse(await shell(verify)), { interval: 1_000 })
+      .toMatchObject({ ranges: [{ lastRevision: 2 }] });
 
     const asPeer = async (user: string) => {
       const pem = (name: string) => readFileSync(join(site.directory, "cluster", user, name));
@@ -128,6 +147,13 @@ testUnless(notLinux ?? whyNoCertificates())(
       const metrics = await (await fetch(`http://${target}/metrics`)).text();
       expect(metrics).toMatch(/^kvorum_limit\{.*leases/m);
     }
+
+    for (const host of HOSTS) await site.bash(site.localize(lostDisks, host));
+    await Promise.all(members.map(({ stop }) => stop("SIGKILL")));
+    await site.bash("rm -r {a,b,c}/var/lib/kvorum/data");
+    for (const host of HOSTS) site.start(host);
+    await ctl("root", "check cluster --voters 3 --wait 3m");
+    expect(await ctl("app", "get app/key --print-value-only")).toBe("value\n");
   },
   400_000,
 );
