@@ -124,6 +124,21 @@ test("writes in flight count, nested prefixes all apply, and a lease's end frees
   await client.kv.put("/a/large", "x".repeat(9_900));
 });
 
+test("a large limit is filled to its last record, by puts and by transactions", async () => {
+  const { client } = await start("prefixes:\n  /a/: { bytes: 200kB }\n  /b/: { keys: 300 }");
+  const value = "x".repeat(500);
+  const writes = Array.from({ length: 400 }, (_, i) => [
+    client.kv.put(`/a/${i}`, value),
+    client.kv.txn({ success: [op.put(`/b/${i}`, value), op.put(`/b/${i}/more`, value)] }),
+  ]);
+  await Promise.allSettled(writes.flat());
+  for (let i = 0; (await outcome(client.kv.put(`/a/last${i}`, value))) === "ok"; i++);
+  expect((await client.kv.get("/b/", { prefix: true, countOnly: true })).count).toBe(300);
+  const freeBytes = 200_000 - (await liveBytes(client, "/a/"));
+  expect(freeBytes).toBeGreaterThanOrEqual(0);
+  expect(freeBytes).toBeLessThan(550);
+});
+
 test("a client in debt is refused on every transport, but may renew, revoke and unlock", async () => {
   const { rpc, json, v2Put, http, file, series, client, server } = await start("");
   const { ID } = await client.lease.grant(600);

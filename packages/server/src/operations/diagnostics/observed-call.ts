@@ -47,6 +47,7 @@ export class ObservedCall implements CallRecord, CountedCall, AuditedCall {
   request: Buffer | undefined = undefined;
   via: string | undefined = undefined;
   isProposed = false;
+  ticket: unknown = undefined;
   readonly #observers: Observers;
   readonly #call: HookedCall;
   #kind: "unary" | "stream" | "local" = "local";

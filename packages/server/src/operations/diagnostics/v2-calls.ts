@@ -27,14 +27,15 @@ export function v2Observer(
   return ({ request, response, method, path }) => {
     const via = `/v2/${METHODS.includes(method) ? method : "OTHER"}`;
     const caller = { metadata: NO_METADATA, peer: peerOf(request), via };
+    const record = hook.forMethod(via).begin({ ...caller, cancelled: false }, undefined);
     const call = {
       ...caller,
+      state: record,
       deadlineMs: Number.POSITIVE_INFINITY,
       get cancelled() {
         return response.destroyed;
       },
     };
-    const record = hook.forMethod(via).begin({ ...caller, cancelled: false }, undefined);
     const account = shares.watchAccountOf(call);
     const key = utf8(path);
     const bodyBytes = Number(request.headers["content-length"]) || 0;

@@ -30,6 +30,8 @@ export type HookedCall = Pick<UnaryCall, "peer" | "metadata" | "cancelled">;
 
 /** Receives the events of one call. No method throws. */
 export interface CallRecord {
+  /** The rates keep their account of the call here, which is faster than in a map. */
+  ticket: unknown;
   /** A message of a stream arrived. @param bytes its size, if the message only stands for it */
   received(message: Buffer, bytes?: number): void;
   sent(bytes: number): void;

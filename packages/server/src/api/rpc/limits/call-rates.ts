@@ -2,8 +2,7 @@
 import { decodeTxnRequest, type etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
-import type { CallHook } from "../call/call-hook.ts";
-import type { Identities } from "../call/identities.ts";
+import { type CallHook, recordOf } from "../call/call-hook.ts";
 import { isReadOnlyTxn } from "../kv/txn-validation.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Throttle, Ticket } from "./throttle.ts";
@@ -12,7 +11,10 @@ import type { Throttle, Ticket } from "./throttle.ts";
 type Use = Pick<Ticket, "reads" | "writes">;
 
 /** What the rates need of a call. */
-type RatedCall = Ticket["call"] & Pick<UnaryCall, "peer" | "metadata">;
+type RatedCall = Ticket["call"] & Pick<UnaryCall, "peer" | "metadata" | "state">;
+
+/** The ticket of a call whose response is charged. */
+type ReadTicket = Ticket & { readonly throttle: Throttle };
 
 interface Request {
   readonly use: Use;
@@ -54,15 +56,15 @@ const USES: Readonly<Record<string, Use>> = {
 export interface CallRatesOptions {
   readonly clients: ClientLimits;
   readonly hook: Pick<CallHook, "clientOf">;
-  readonly identities: Pick<Identities, "verifyNewToken">;
+  readonly identities: {
+    verifyNewToken(call: UnaryCall | StreamCall): Promise<unknown> | undefined;
+  };
   readonly clock: Clock;
 }
 
 /** Applies the clients' rates to calls, whichever transport they came by. */
 export class CallRates {
   readonly #options: CallRatesOptions;
-  /** The open calls whose responses are charged. */
-  readonly #reading = new Map<object, Ticket & { readonly throttle: Throttle }>();
   /** The open calls whose clients are not known yet. */
   readonly #verifying = new Set<object>();
 
@@ -128,17 +130,15 @@ export class CallRates {
     return use && this.#admit(call, { use, bytes, txn: undefined }, this.#options.clock.nowMs());
   }
 
-  sent(call: object, bytes: number): void {
-    const ticket = this.#reading.size === 0 ? undefined : this.#reading.get(call);
+  sent(call: RatedCall, bytes: number): void {
+    const ticket = ticketOf(call);
     ticket?.throttle.sent(ticket, bytes);
   }
 
-  ended(call: object): void {
+  ended(call: RatedCall): void {
     if (this.#verifying.size > 0) this.#verifying.delete(call);
-    const ticket = this.#reading.size === 0 ? undefined : this.#reading.get(call);
-    if (ticket === undefined) return;
-    this.#reading.delete(call);
-    ticket.throttle.ended(ticket);
+    const ticket = ticketOf(call);
+    ticket?.throttle.ended(ticket);
   }
 
   async #admitAfter(verified: Promise<unknown>, call: RatedCall, request: Request): Promise<void> {
@@ -162,9 +162,13 @@ export class CallRates {
       sentBytes: 0,
       isEnded: false,
     };
-    if (ticket.reads) this.#reading.set(call, ticket);
+    if (ticket.reads) recordOf(call)!.ticket = ticket;
     return throttle.admit(ticket, nowMs);
   }
+}
+
+function ticketOf(call: RatedCall): ReadTicket | undefined {
+  return recordOf(call)?.ticket as ReadTicket | undefined;
 }
 
 function useOfTxn(txn: etcdserverpb.TxnRequest): Use {

@@ -40,8 +40,15 @@ export class LimitedProposer {
 
   /** @param txn the message, if it is decoded already @throws as `Proposer.propose` */
   propose(proposal: LimitedProposal, txn: etcdserverpb.TxnRequest | undefined): void {
-    if (this.#options.limits.isEmpty) this.#propose(proposal);
-    else this.#admit(proposal, txn ?? decoded(proposal), { isCaughtUp: false });
+    const { limits } = this.#options;
+    if (limits.isEmpty) {
+      this.#propose(proposal);
+      return;
+    }
+    const write = txn ?? decoded(proposal);
+    const release = limits.reserveRoughly(write, proposal.message.length);
+    if (release === undefined) this.#admit(proposal, write, { isCaughtUp: false });
+    else this.#propose(proposal, release);
   }
 
   #admit(proposal: LimitedProposal, write: Write, { isCaughtUp }: { isCaughtUp: boolean }): void {
@@ -49,12 +56,10 @@ export class LimitedProposer {
     const verdict = limits.judge(write);
     // A write without permission is refused when it is applied. It must not take others' space
     // meanwhile, nor learn a prefix's use.
-    if (verdict.kind === "unlimited" || !this.#isPermitted(write, proposal.who))
-      this.#propose(proposal);
-    else if (verdict.kind === "fits") {
-      this.#propose(proposal);
-      proposal.owner.release = limits.reserve(verdict);
-    } else if (verdict.kind === "uncounted") this.#retryAfter(proposal, verdict.scan);
+    const isExempt = verdict.kind === "unlimited" || !this.#isPermitted(write, proposal.who);
+    if (isExempt) this.#propose(proposal);
+    else if (verdict.kind === "fits") this.#propose(proposal, limits.reserve(verdict));
+    else if (verdict.kind === "uncounted") this.#retryAfter(proposal, verdict.scan);
     else if (isCaughtUp) proposal.owner.failed(refusalOf(verdict));
     else this.#retryAfter(proposal, undefined);
   }
@@ -77,8 +82,14 @@ export class LimitedProposer {
     else void scan.then(ready);
   }
 
-  #propose({ field, message, owner, who }: LimitedProposal): void {
-    this.#options.proposer.propose(field, message, owner, who);
+  #propose({ field, message, owner, who }: LimitedProposal, release?: () => void): void {
+    try {
+      this.#options.proposer.propose(field, message, owner, who);
+    } catch (error) {
+      release?.();
+      throw error;
+    }
+    owner.release = release;
   }
 
   #isPermitted(write: Write, who = NOBODY): boolean {

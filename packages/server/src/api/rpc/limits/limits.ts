@@ -18,4 +18,12 @@ export const limitBounds = {
   recentMs: 60_000,
   /** The deleted keys that count in a transaction's favour. Each is looked up on the event loop. */
   creditedKeysMax: 10_000,
+  /**
+   * While a prefix is at most `useFraction` full, a write is reserved at an upper bound of its
+   * growth, which needs no lookup. Such bounds may take `inFlightFraction` of the limit.
+   * Source: with the lookups, a put took a third more CPU time.
+   */
+  rough: { useFraction: 7 / 8, inFlightFraction: 1 / 64 },
+  /** A record is at most this much longer than its put: a revision key, and three numbers. */
+  recordOverheadBytes: 48,
 } as const;

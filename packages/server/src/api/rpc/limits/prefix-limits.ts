@@ -1,7 +1,8 @@
-import { ApiError } from "@kvorum/api";
+import { ApiError, type etcdserverpb } from "@kvorum/api";
 import { bytesToLatin1, goQuote, utf8 } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
 import type { PrefixCount, PrefixCounts } from "@kvorum/mvcc";
+import { limitBounds } from "./limits.ts";
 import type { Limit, Rule, Rules } from "./parse-limits.ts";
 import { type Amount, type Growth, GrowthMeter, type Write } from "./write-growth.ts";
 
@@ -82,9 +83,39 @@ export class PrefixLimits {
     return counts;
   }
 
+  /**
+   * The fast path, for a write whose puts all belong to the same prefixes, which are far from full.
+   * @param requestBytes the size of the encoded write
+   * @returns as `reserve`; undefined if the write needs `judge`
+   */
+  reserveRoughly(write: Write, requestBytes: number): (() => void) | undefined {
+    const prefixCounts = this.follow();
+    const counts =
+      "key" in write ? prefixCounts.of(write.key) : sharedCountsOf(write, prefixCounts);
+    if (counts === undefined) return undefined;
+    const keys = "key" in write ? 1 : Math.max(write.success.length, write.failure.length);
+    const bytes = requestBytes + keys * limitBounds.recordOverheadBytes;
+    const prefixes = counts.map((count) => this.#limited.get(count)!);
+    for (const { rule, count, inFlight } of prefixes) {
+      const hasSlack =
+        isFarBelow(rule.bytes, count.bytes, inFlight.bytes + bytes) &&
+        isFarBelow(rule.keys, count.keys, inFlight.keys + keys);
+      if (!hasSlack || count.scan !== undefined) return undefined;
+    }
+    for (const { inFlight } of prefixes) {
+      inFlight.bytes += bytes;
+      inFlight.keys += keys;
+    }
+    return () => {
+      for (const { inFlight } of prefixes) {
+        inFlight.bytes -= bytes;
+        inFlight.keys -= keys;
+      }
+    };
+  }
+
   judge(write: Write): Verdict {
     const counts = this.follow();
-    if ("key" in write && counts.of(write.key).length === 0) return UNLIMITED;
     const verdict = this.#judge(write, new GrowthMeter(counts));
     if (verdict.kind !== "exceeds" || "key" in write) return verdict;
     return this.#judge(write, new GrowthMeter(counts, this.#spent));
@@ -127,6 +158,28 @@ export class PrefixLimits {
     }
     return { kind: "fits", growth, credited: meter.credited };
   }
+}
+
+/** The counts that each put of the transaction belongs to; undefined if they differ, or it nests. */
+function sharedCountsOf(
+  { success, failure }: etcdserverpb.TxnRequest,
+  prefixCounts: PrefixCounts,
+): readonly PrefixCount[] | undefined {
+  let shared: readonly PrefixCount[] | undefined;
+  for (const { request } of [...success, ...failure]) {
+    if (request?.$case === "requestTxn") return undefined;
+    if (request?.$case !== "requestPut") continue;
+    const counts = prefixCounts.of(request.value.key);
+    shared ??= counts;
+    if (counts !== shared) return undefined;
+  }
+  return shared ?? [];
+}
+
+function isFarBelow(limit: Limit | undefined, used: number, inFlight: number): boolean {
+  if (limit === undefined) return true;
+  const { useFraction, inFlightFraction } = limitBounds.rough;
+  return used <= limit.max * useFraction && inFlight <= limit.max * inFlightFraction;
 }
 
 /** Counts the refusal of a write, and returns its error. */

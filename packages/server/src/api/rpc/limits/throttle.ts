@@ -103,6 +103,7 @@ export class Throttle {
   ended(ticket: Ticket): void {
     const { prepaidBytes, sentBytes } = ticket;
     ticket.isEnded = true;
+    ticket.prepaidBytes = 0;
     const rate = this.rates[2];
     rate.charge(-prepaidBytes);
     rate.expected += prepaidBytes;
