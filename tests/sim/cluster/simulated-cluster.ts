@@ -9,7 +9,10 @@ import type { SimulatedBackup } from "./simulated-backup.ts";
 import type { SimulatedTransport } from "./transport.ts";
 import type { World } from "./world.ts";
 
-const CALLER = { metadata: new Map(), peer: { address: "simulated" } } as unknown as Caller;
+const CALLER = {
+  metadata: new Map(),
+  peer: { address: "simulated", socket: {} },
+} as unknown as Caller;
 
 /** A unary method of a generated service definition. */
 interface Method<Request, Response> {

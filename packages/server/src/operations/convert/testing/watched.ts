@@ -7,8 +7,9 @@ export function watched(fs: FileSystem, before: (operation: string) => void): Fi
     get(_, name: keyof FileSystem) {
       const method = fs[name] as ((...args: unknown[]) => unknown) | undefined;
       if (typeof method !== "function") return method;
+      if (!changes.includes(name)) return method.bind(fs);
       return async (...args: unknown[]) => {
-        if (changes.includes(name)) before(name);
+        before(name);
         return method.apply(fs, args);
       };
     },
