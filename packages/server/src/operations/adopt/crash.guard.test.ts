@@ -32,6 +32,7 @@ function watched<Target extends FileSystem | File>(target: Target, before: () =>
     get(_, name: string) {
       const method = target[name as keyof Target];
       if (typeof method !== "function") return method;
+      if (name === "holdDirectory" || name === "checkHeld") return method.bind(target);
       return async (...args: unknown[]) => {
         if (changes.test(name) && args[1] !== "read") before();
         const result = await method.apply(target, args);
