@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { BackendError, ENGINE_NAMES, shownBackend } from "@kvorum/backends";
+import { BackendError, ENGINE_NAMES, parseSize, shownBackend } from "@kvorum/backends";
 import { BenchError } from "../../bench-error.ts";
 import { findEtcds, kvorumTarget, type Target } from "../../compare/servers/target.ts";
 import { DISTRIBUTIONS, type Distribution } from "../../load/distributions.ts";
@@ -128,19 +128,16 @@ export function numberIn(name: keyof Flags, text: string): number {
 const SIZE_FLAGS: readonly (keyof Flags)[] = ["key-size", "value-size"];
 const SIZE_REMEDY = "give a size such as 256, 4KB or 1MiB";
 
-/** "256", "4kb" or "1.5 MiB"; NaN for anything else. KB is 1,000, as in an engine's settings. */
+/** "256", or a size as an engine's settings take it, such as "4KB"; NaN for anything else. */
 function bytesIn(text: string): number {
-  const [, number, prefix, binary] =
-    /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b$/i.exec(text.trim()) ?? [];
-  if (number === undefined) return text.trim() === "" ? Number.NaN : Number(text);
-  const power = prefix === undefined ? 0 : 1 + "kmgt".indexOf(prefix.toLowerCase());
-  return Math.round(Number(number) * (binary ? 1024 : 1000) ** power);
+  return text.trim() === "" ? Number.NaN : (parseSize(text.trim()) ?? Number(text));
 }
 
 /** "20GB". The unit is required, since a bare 20 is surely a slip. @throws BenchError "USAGE" */
 export function bytesOf(flags: Flags, name: keyof Flags): number {
   const text = String(flags[name]);
-  if (/b$/i.test(text) && bytesIn(text) > 0) return bytesIn(text);
+  const bytes = parseSize(text) ?? 0;
+  if (bytes > 0) return bytes;
   throw new BenchError(
     "USAGE",
     `--${name} ${JSON.stringify(text)}: a size is such as 500MB or 20GB`,

@@ -70,7 +70,7 @@ describe("the command line", () => {
   });
 
   it("reads sizes with units, also in a range and in a sweep", () => {
-    const load = loadOptions({ "value-size": "4KB", "key-size": "0.5 kib" });
+    const load = loadOptions({ "value-size": "4KB", "key-size": "0.5 KiB" });
     expect(load).toMatchObject({ valueBytes: 4000, keyBytes: 512 });
     expect(loadOptions({ "value-size": "100-1MiB" }).valueRange).toEqual([100, 2 ** 20]);
     const points = sweepOf(parseCommandLine(["--value-size", "4kB,256B,1KiB"])!);
