@@ -198,6 +198,8 @@ export const limits = {
    * their old values they are what a watch's stream takes in a turn.
    */
   eventReadBytesMax: 2 * 1024 ** 2,
+  /** Past events of this average size are read one by one. Source: two lookups then cost little. */
+  largeEventBytesMin: 16 * 1024,
   /** What such an event takes beside its record. Source: an estimate of its objects. */
   eventOverheadBytes: 400,
   /** A scan of past events that is followed prefetches this many reads' worth from one view. */

@@ -28,6 +28,8 @@ export interface StoreEvent {
   readonly revision: Revision;
   /** The KeyValue after the change; of a delete, one with only key and mod_revision set. */
   readonly kv: RawKeyValue;
+  /** Its element of `WatchResponse.events` without prev_kv, if `kv` is a view of that. */
+  readonly field?: Uint8Array | undefined;
   /** A put that created the key: such an event never has a previous KeyValue. */
   readonly isCreate: boolean;
 }

@@ -4,12 +4,13 @@ import { limits } from "../limits.ts";
 import type { StoreState } from "../store-state.ts";
 import type { PastEvents, RevisionEvents, StoreEvent } from "../types.ts";
 import { EventScan } from "./event-scan.ts";
+import { readLargeEvents } from "./large-events.ts";
 import { appendEvent, kvBytesOf } from "./packed-deletions.ts";
 import { storedEvent } from "./stored-event.ts";
 
 /**
  * Reads the past events of all keys for watchers that are behind: from memory where the buffers and
- * the value cache still hold a revision, else from the engine. A few scans of the engine are kept
+ * `RecentCommits` still hold a revision, else from the engine. A few scans of the engine are kept
  * for a moment, since their watchers usually ask for what follows.
  */
 export class EventReader {
@@ -29,7 +30,10 @@ export class EventReader {
   async read(from: MainRevision, revisionsMax: number): Promise<PastEvents> {
     const recent = fromMemory(this.#state, from, revisionsMax);
     if (recent !== undefined) return recent;
-    const scan = this.#take((kept) => kept.next === from) ?? this.#begin(from);
+    const followed = this.#take((kept) => kept.next === from);
+    const large = followed ? undefined : readLargeEvents(this.#state, from, revisionsMax);
+    if (large !== undefined) return large;
+    const scan = followed ?? this.#begin(from);
     const past = await scan.read(revisionsMax);
     if (!scan.isDone) this.#keep(scan);
     return past;

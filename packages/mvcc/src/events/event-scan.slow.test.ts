@@ -29,6 +29,8 @@ async function restarted(write = writeManyRevisions) {
   };
   const opened = await openStore({ disk: before.disk, store: { clock: { ...nodeClock, after } } });
   onTestFinished(() => opened.close());
+  // Records of this size are scanned only while they come from the disk.
+  vi.spyOn(opened.buffered, "isCold", "get").mockReturnValue(true);
   const engine = { views: 0, openViews: 0, records: 0 };
   const open = opened.backend.view.bind(opened.backend);
   const view = vi.spyOn(opened.backend, "view").mockImplementation(async () => {

@@ -7,7 +7,7 @@ import { nextBatches } from "../record/next-batches.ts";
 import { encodeRevisionKey } from "../record/revision-key.ts";
 import type { PastEvents, Revision } from "../types.ts";
 import { appendEvent } from "./packed-deletions.ts";
-import { StoredRevision, storedEvent } from "./stored-event.ts";
+import { copiedEvent, StoredRevision } from "./stored-event.ts";
 
 /**
  * Reads the past events in the engine part by part. The first part takes no more from the engine
@@ -140,10 +140,10 @@ class EventCollector {
       if (this.#bytes >= limits.eventReadBytesMax) return false;
       revisions.push(new StoredRevision(main));
     }
-    // A copy, because a slow watcher keeps its events for long, and the batch's memory is freed.
-    const record = cursor.copyRecord();
+    const record = cursor.recordBytes.subarray(cursor.recordStart, cursor.recordEnd);
     this.#bytes += record.length + limits.eventOverheadBytes;
-    appendEvent(revisions.at(-1)!.events, storedEvent({ main, sub }, record, isTombstone));
+    // A copy, because a slow watcher keeps its events for long, and the batch's memory is freed.
+    appendEvent(revisions.at(-1)!.events, copiedEvent({ main, sub }, record, isTombstone));
     return true;
   }
 }

@@ -95,7 +95,11 @@ export class RecordList implements UnreadKeyValues {
     if (bytes === 0) return;
     this.#ready ??= new WireRecords(this.#state.blocks, this.#tag);
     // Blocks double while the walk goes on.
-    this.#read(this.#ready, { end, bytes: Math.max(bytes, this.#ready.length) });
+    this.#read(this.#ready, {
+      end,
+      bytes: Math.max(bytes, this.#ready.length),
+      startMs: undefined,
+    });
   }
 
   takeReady(): WireRecords {
@@ -153,8 +157,7 @@ export class RecordList implements UnreadKeyValues {
     return batch;
   }
 
-  /** Reads up to the record `end`. With a start time, it stops when the time slice is over. */
-  #read(batch: WireRecords, part: { end: number; bytes: number; startMs?: number }): void {
+  #read(batch: WireRecords, part: Part): void {
     const state = this.#state;
     const { end, startMs } = part;
     const endBytes = batch.length + part.bytes;
@@ -162,7 +165,9 @@ export class RecordList implements UnreadKeyValues {
     const reader = new BatchReader(state, batch);
     for (let fetchedEnd = 0; this.#next < end;) {
       const i = this.#next++;
-      const [main, sub, length] = [this.#mains.at(i), this.#subs.at(i), this.#lengths.at(i)];
+      const main = this.#mains.at(i);
+      const sub = this.#subs.at(i);
+      const length = this.#lengths.at(i);
       const saved = this.#saved?.get(i);
       if (mayBeGone && !saved && state.records.sizes.of(main, sub) === 0)
         throw apiError("compacted");
@@ -230,6 +235,16 @@ export class RecordList implements UnreadKeyValues {
       if (isDead || i % limits.indexCompactionUnits === 0) yield;
     }
   }
+}
+
+/** The next records to read. */
+interface Part {
+  /** The index after the last one. */
+  readonly end: number;
+  /** The space to expect for them. */
+  readonly bytes: number;
+  /** The start of a time slice, at whose end the read stops early. */
+  readonly startMs: number | undefined;
 }
 
 const found = emptyRevision();

@@ -34,6 +34,7 @@ export const FRAGMENT_FIELD: Uint8Array = Uint8Array.of(TAG_FRAGMENT, 1);
  * @param prevKv undefined leaves the field out
  */
 export function encodeEventField(event: StoreEvent, prevKv: RawKeyValue | undefined): Uint8Array {
+  if (prevKv === undefined && event.field !== undefined) return event.field;
   const { kv } = event;
   const length = eventBytes(event, prevKv?.length);
   const bytes = Buffer.allocUnsafe(1 + varintSize(length) + length);
