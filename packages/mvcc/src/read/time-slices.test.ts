@@ -95,7 +95,7 @@ test.each([
     vi.spyOn(buffered, "isCold", "get").mockReturnValue(isCold);
     const chunks = [...store.rangeChunks(rangeOf(ALL), 1_500_000)].map(({ kvs }) => kvs);
     const batches = [...(await store.range(rangeOf(ALL), SHARING)).kvs.batches()];
-    expect([chunks[5]!.count, batches[1]!.count]).toEqual([chunk, batch]);
+    expect([chunks[3]!.count, batches[1]!.count]).toEqual([chunk, batch]);
     expect([chunks.flatMap(recordsOf).length, recordsOfAll(batches).length]).toEqual([500, 500]);
   },
 );
