@@ -320,8 +320,8 @@ export const portions = {
    * The fraction of `sharedQueueBytes` for long responses, so that lists don't crowd out watches.
    */
   queueShare: 1 / 2,
-  /** See `SendBufferState.isBacklogged`. Source: twice `turnBytesMax`. */
-  backlogBytes: 8 * MIB,
+  /** See `SendBufferState.isBacklogged`. Source: sixteen pages of a cluster's objects. */
+  backlogBytes: 32 * MIB,
   /** A chunk takes this fraction of what is free. Source: a member runs 16 long reads at once. */
   freeShare: 1 / 16,
   /**
