@@ -88,10 +88,10 @@ export const limits = {
   /** The fraction of that budget for the newest records of single keys, `LatestRecords`. */
   latestShare: 3 / 8,
   /**
-   * Longer records are not cached by revision if the engine has `hasCheapReads`. Source: on lmdb, a
+   * A longer record is cheap to read again if the engine has `hasCheapReads`. Source: on lmdb, a
    * search takes about as long as copying this much.
    */
-  cheapReadCachedBytesMax: 1_024,
+  cheapRecordBytes: 1_024,
   /** The fraction for the latest commits. The remainder caches records read by revision. */
   recentShare: 1 / 8,
   /**
@@ -329,6 +329,8 @@ export const repeatedReads = {
   averagedShare: 1 / 2,
   /** Source: a profile, in which keeping a record cost about a third of reading it from rocksdb. */
   payingShare: 0.3,
+  /** The same for an engine with cheap reads. Source: a hit saves about half of a read from lmdb. */
+  mostShare: 0.6,
 } as const;
 
 /** How a cache grows towards its limit; see `CacheGrowth`. */

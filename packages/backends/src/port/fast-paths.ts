@@ -71,7 +71,7 @@ export interface FastBackend extends Backend {
   ): Uint8Array | undefined;
   /**
    * A borrowed `get` costs little more than a copy of the value, as from a memory map. The store
-   * then caches only short records for its ranges.
+   * then caches long records for its ranges only if most reads would hit.
    */
   readonly hasCheapReads?: boolean;
   /**

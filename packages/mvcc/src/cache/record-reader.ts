@@ -38,8 +38,6 @@ export class RecordReader {
   /** The limit of all caches together. */
   readonly bytesMax: number;
   readonly #cache: RevisionCache;
-  /** Longer records are not cached by revision. */
-  readonly #cachedBytesMax: number;
   readonly #records: RecordStore;
   readonly #counters: CacheCounters;
 
@@ -47,11 +45,10 @@ export class RecordReader {
     this.#records = records;
     this.#counters = counters;
     this.bytesMax = cacheBytes;
-    const { latestShare, recentShare, cheapReadCachedBytesMax } = limits;
+    const { latestShare, recentShare } = limits;
     this.latest = new LatestRecords(cacheBytes * latestShare);
     this.recent = new RecentCommits(cacheBytes * recentShare, isWatched);
     this.#cache = new RevisionCache(cacheBytes * (1 - latestShare - recentShare));
-    this.#cachedBytesMax = records.hasCheapReads ? cheapReadCachedBytesMax : cacheBytes;
     records.onSettled((generation) => this.recent.takeOver(generation));
   }
 
@@ -117,7 +114,9 @@ export class RecordReader {
   }
 
   #offered(main: number, sub: number, record: RawKeyValue): RawKeyValue {
-    if (record.length <= this.#cachedBytesMax) this.#cache.offer(main, sub, record);
+    const isCheap = record.length > limits.cheapRecordBytes && this.#records.hasCheapReads;
+    if (isCheap) this.#cache.offerCheap(main, sub, record);
+    else this.#cache.offer(main, sub, record);
     return record;
   }
 

@@ -20,6 +20,11 @@ export class RepeatedReads {
     this.#misses = new RecentIds(repeatedReads.missSlots, cacheBytes);
   }
 
+  /** Whether most of the bytes that were read lately would have been found. */
+  get areMostHits(): boolean {
+    return this.#hitRatio >= repeatedReads.mostShare;
+  }
+
   /** @param bytes half of the cache's at most */
   noteRead(id: number, bytes: number): void {
     const weightBytes = this.#sample.weightOf(id, bytes);

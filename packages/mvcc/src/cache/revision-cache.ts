@@ -50,11 +50,26 @@ export class RevisionCache {
 
   /** Keeps a copy of a record that `find` has not found, if that is likely to pay. */
   offer(main: number, sub: number, record: Uint8Array): void {
+    const length = MAIN_BYTES + record.length;
+    const isKept = this.#ring.takes(length) && this.#admits(hashOf(main, sub), length);
+    if (isKept) this.#insert(main, sub, record);
+  }
+
+  /** The same for a record that is cheap to read again. It pays only if most reads would hit. */
+  offerCheap(main: number, sub: number, record: Uint8Array): void {
     const ring = this.#ring;
     const length = MAIN_BYTES + record.length;
+    if (!ring.takes(length)) return;
     const hash = hashOf(main, sub);
-    if (!ring.takes(length) || !this.#admits(hash, length)) return;
-    const start = ring.startOf(ring.insert(hash, length, sub));
+    ring.repeats.noteRead(hash, entryBytes(length));
+    if (!ring.repeats.areMostHits) return;
+    ring.growth.noteMiss(hash, entryBytes(length));
+    this.#insert(main, sub, record);
+  }
+
+  #insert(main: number, sub: number, record: Uint8Array): void {
+    const ring = this.#ring;
+    const start = ring.startOf(ring.insert(hashOf(main, sub), MAIN_BYTES + record.length, sub));
     ring.words[start / 4] = main;
     ring.words[start / 4 + 1] = main / WORD;
     ring.bytes.set(record, start + MAIN_BYTES);
