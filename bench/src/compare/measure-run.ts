@@ -48,7 +48,7 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
   const load = { ...options.load, tls, endpoints: servers.map(({ endpoint }) => endpoint) };
   const server = controlOf(host);
   await workload.prepare?.({ load, server, data });
-  const { inUseBytes: inUseBefore } = await diskUsageOf(host);
+  const diskBefore = await diskUsageOf(host);
   const awaited = leadership ? [...servers, leadership.leader] : servers;
   const time = await TimeWatch.start({ members: watched(host, workload, awaited), workload, load });
   const { meter } = time;
@@ -87,11 +87,8 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       : undefined;
   const anonymous = anonymousMemoryOf(host);
   const usage = usagePoints(sampler.stop(total));
-  const explained = await time.explain(result);
-  const { inUseBytes, ...disk } = await diskUsageOf(host);
-  const storeGrowthBytes = (inUseBytes - inUseBefore) / host.members.length;
   return {
-    ...explained,
+    ...(await time.explain(result)),
     workload: options.name,
     target: host.target.name,
     round: options.round,
@@ -109,8 +106,7 @@ export async function measureRun(host: Host, options: RunOptions): Promise<RunRe
       cost?.writtenBytes === undefined || userBytes === 0
         ? undefined
         : cost.writtenBytes / userBytes,
-    ...disk,
-    ...(Number.isFinite(storeGrowthBytes) && { storeGrowthBytes }),
+    ...(await diskUsageSince(host, diskBefore.inUseBytes)),
   };
 }
 
@@ -125,6 +121,12 @@ function watched({ target }: Host, workload: Workload, servers: ServerProcess[])
   // etcd has no event loop, so its main thread tells nothing.
   const hasLoop = target.backend !== undefined;
   return [...new Set(servers)].map(({ endpoint, pid }) => ({ endpoint, ...(hasLoop && { pid }) }));
+}
+
+async function diskUsageSince(host: Host, inUseBytesBefore: number) {
+  const { inUseBytes, ...disk } = await diskUsageOf(host);
+  const storeGrowthBytes = (inUseBytes - inUseBytesBefore) / host.members.length;
+  return { ...disk, ...(Number.isFinite(storeGrowthBytes) && { storeGrowthBytes }) };
 }
 
 /**

@@ -58,9 +58,8 @@ export function planReplay(options: ReplayOptions): ReplayPlan {
   // Without a write before it, the run's second compaction would have nothing to remove.
   const warmupWrites = Math.max(1, Math.ceil(perSecond * options.warmupSeconds));
   const firstWrites = growth ? Math.min(warmupWrites, Math.ceil(perSecond * FIRST_SECONDS)) : 0;
-  const steadyRate =
-    options.ratePerSecond ??
-    Math.ceil(Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3));
+  const usualRate = Math.min(STEADY_MAX.writes, STEADY_MAX.bytes / meanStepBytes, perSecond / 3);
+  const steadyRate = options.ratePerSecond ?? Math.ceil(usualRate);
   const steadySeconds = Math.max(seconds, secondsForCalls(options, steadyRate));
   const players = new Map<string, Player>();
   const playerOf = (context: WorkloadContext) => players.get(ownServer(context).dataDir)!;
