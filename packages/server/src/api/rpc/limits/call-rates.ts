@@ -1,11 +1,11 @@
 // Step 2 of the write path, with --limits-file: makes a call wait for its client's rates.
-import { decodeTxnRequest, type etcdserverpb } from "@kvorum/api";
+import { ApiError, decodeTxnRequest, type etcdserverpb } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
 import type { Method, StreamCall, UnaryCall } from "@kvorum/grpc";
 import { type CallHook, recordOf } from "../call/call-hook.ts";
 import { isReadOnlyTxn } from "../kv/txn-validation.ts";
 import type { ClientLimits } from "./client-limits.ts";
-import type { Throttle, Ticket } from "./throttle.ts";
+import { type Admission, awaitable, type Throttle, type Ticket } from "./throttle.ts";
 
 /** Which of a client's rates a call counts against. */
 type Use = Pick<Ticket, "reads" | "writes">;
@@ -84,7 +84,7 @@ export class CallRates {
     const use = USES[path];
     if (use === undefined) return method;
     const { clients, identities, clock } = this.#options;
-    const wait = (call: UnaryCall | StreamCall, message: Buffer): Promise<void> | undefined => {
+    const wait = (call: UnaryCall | StreamCall, message: Buffer): Admission => {
       if (clients.isEmpty) return undefined;
       // Otherwise the first call after each login would count for the client's address.
       const verified = identities.verifyNewToken(call);
@@ -105,12 +105,13 @@ export class CallRates {
       const handle = (call: UnaryCall, message: Buffer): void => {
         const waited = wait(call, message);
         if (waited === undefined) method.handle(call, message);
+        else if (waited instanceof ApiError) fail(call, waited);
         else after(waited, call, method.handle.bind(method, call, message));
       };
       return { ...method, handle };
     }
     const open = (call: StreamCall): void => {
-      const waited = wait(call, NO_MESSAGE);
+      const waited = awaitable(wait(call, NO_MESSAGE));
       method.open(call);
       if (waited === undefined) return;
       // The handler begins with the request, which is held back so long.
@@ -127,7 +128,8 @@ export class CallRates {
    */
   admit(call: RatedCall, path: string, bytes: number): Promise<void> | undefined {
     const use = USES[path];
-    return use && this.#admit(call, { use, bytes, txn: undefined }, this.#options.clock.nowMs());
+    const nowMs = this.#options.clock.nowMs();
+    return use && awaitable(this.#admit(call, { use, bytes, txn: undefined }, nowMs));
   }
 
   sent(call: RatedCall, bytes: number): void {
@@ -144,10 +146,11 @@ export class CallRates {
   async #admitAfter(verified: Promise<unknown>, call: RatedCall, request: Request): Promise<void> {
     this.#verifying.add(call);
     await verified;
-    if (this.#verifying.delete(call)) await this.#admit(call, request, this.#options.clock.nowMs());
+    if (!this.#verifying.delete(call)) return;
+    await awaitable(this.#admit(call, request, this.#options.clock.nowMs()));
   }
 
-  #admit(call: RatedCall, request: Request, nowMs: number): Promise<void> | undefined {
+  #admit(call: RatedCall, request: Request, nowMs: number): Admission {
     const { clients, hook } = this.#options;
     const throttle = clients.throttleOf(hook.clientOf(call));
     if (throttle === undefined) return undefined;

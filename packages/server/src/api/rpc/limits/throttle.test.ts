@@ -1,6 +1,6 @@
 import { SimulatedClock } from "@kvorum/base";
 import { expect, test } from "vitest";
-import { type RATES, Throttle, type Ticket } from "./throttle.ts";
+import { awaitable, type RATES, Throttle, type Ticket } from "./throttle.ts";
 
 type Maximums = Partial<Record<(typeof RATES)[number], number>>;
 
@@ -30,7 +30,7 @@ function setUp(maximums: Maximums, waitingBytesMax = 1e9) {
       ...fields,
     };
     try {
-      await throttle.admit(ticket, clock.nowMs());
+      await awaitable(throttle.admit(ticket, clock.nowMs()));
       const passedMs = clock.nowMs();
       if (!ticket.reads) return passedMs;
       await new Promise<void>((done) => clock.after(1, done));

@@ -1,4 +1,4 @@
-import { apiError } from "@kvorum/api";
+import { ApiError, apiError } from "@kvorum/api";
 import { type Clock, Semaphore, type Timer } from "@kvorum/base";
 import { limitBounds } from "./limits.ts";
 import type { Rule } from "./parse-limits.ts";
@@ -14,6 +14,18 @@ export interface Ticket {
   prepaidBytes: number;
   sentBytes: number;
   isEnded: boolean;
+}
+
+/**
+ * Undefined if a call passes at once, or its refusal, or a wait that may end with that refusal. A
+ * flood consists of refusals, and to create and throw an error took a third of their CPU time.
+ */
+export type Admission = Promise<void> | ApiError | undefined;
+
+/** The admission for a caller that awaits it. @throws ApiError the refusal */
+export function awaitable(admission: Admission): Promise<void> | undefined {
+  if (admission instanceof ApiError) throw admission;
+  return admission;
 }
 
 /** The calls that wait for the same rates. Its semaphore gets a permit for each that may pass. */
@@ -50,6 +62,7 @@ export class Throttle {
   readonly #reads: Lane;
   #waitingBytes = 0;
   #responseBytes: number | undefined;
+  #refusal: ApiError | undefined;
 
   constructor(options: { readonly clock: Clock; readonly waitingBytesMax: number }) {
     this.#clock = options.clock;
@@ -74,18 +87,14 @@ export class Throttle {
     this.#drain(this.#reads);
   }
 
-  /**
-   * Call `ended` for a ticket that reads, whatever the outcome.
-   * @returns undefined if the call passes at once
-   * @throws ApiError tooManyRequests, or rejects with it
-   */
-  admit(ticket: Ticket, nowMs: number): Promise<void> | undefined {
+  /** Call `ended` for a ticket that reads, whatever the outcome. */
+  admit(ticket: Ticket, nowMs: number): Admission {
     this.calledMs = nowMs;
-    const waited = ticket.reads ? this.#enter(this.#reads, ticket, nowMs) : undefined;
-    if (!ticket.writes) return waited;
-    return waited === undefined
+    const read = ticket.reads ? this.#enter(this.#reads, ticket, nowMs) : undefined;
+    if (!ticket.writes || read instanceof ApiError) return read;
+    return read === undefined
       ? this.#enter(this.#writes, ticket, nowMs)
-      : this.#writeAfter(waited, ticket);
+      : this.#writeAfter(read, ticket);
   }
 
   /** Charges a part of the response. */
@@ -120,10 +129,10 @@ export class Throttle {
 
   async #writeAfter(read: Promise<void>, ticket: Ticket): Promise<void> {
     await read;
-    await this.#enter(this.#writes, ticket, this.#clock.nowMs());
+    await awaitable(this.#enter(this.#writes, ticket, this.#clock.nowMs()));
   }
 
-  #enter(lane: Lane, ticket: Ticket, nowMs: number): Promise<void> | undefined {
+  #enter(lane: Lane, ticket: Ticket, nowMs: number): Admission {
     if (lane.queue.queueLength > 0 || debtMsOf(lane, nowMs) > 0)
       return this.#wait(lane, ticket, nowMs);
     this.#charge(lane, ticket);
@@ -142,7 +151,7 @@ export class Throttle {
     rates[2].expected -= ticket.prepaidBytes;
   }
 
-  #wait(lane: Lane, ticket: Ticket, nowMs: number): Promise<void> {
+  #wait(lane: Lane, ticket: Ticket, nowMs: number): Admission {
     const { waitMsMax, deadlineFraction, waitingCallBytes } = limitBounds;
     const patienceMs = Math.min(waitMsMax, (ticket.call.deadlineMs - nowMs) * deadlineFraction);
     const waitsMs = lane.rates.map((rate) => rate.debtMs(nowMs, rate.expected));
@@ -151,11 +160,12 @@ export class Throttle {
     const refusal = () => {
       limit.refusals++;
       this.refused++;
-      return apiError("tooManyRequests");
+      this.#refusal ??= apiError("tooManyRequests");
+      return this.#refusal;
     };
     const heldBytes = waitingCallBytes + ticket.requestBytes;
     const isFull = this.#waitingBytes > 0 && this.#waitingBytes + heldBytes > this.#waitingBytesMax;
-    if (isFull || waitMs >= patienceMs) throw refusal();
+    if (isFull || waitMs >= patienceMs) return refusal();
     limit.delays++;
     this.delayed++;
     const count = (sign: 1 | -1): void => {
