@@ -156,15 +156,14 @@ function eventsOf({ responses }: FakeOutput) {
   }));
 }
 
-/** A response with its unread records read. */
+/** A response with its records decoded. */
 function simplify(response: RawResponse): unknown {
   if (response.kind === "txn") return { ...response, responses: response.responses.map(simplify) };
   const none = { kvs: undefined, prevKvs: [], prevKv: undefined, done: undefined };
-  const { unread, kvs, prevKvs, prevKv, done, ...rest } = { ...none, ...response };
-  const later = recordsOf(unread);
+  const { kvs, prevKvs, prevKv, done, ...rest } = { ...none, ...response };
   return {
     ...rest,
-    records: [...recordsOf(kvs), ...prevKvs, ...(prevKv ? [prevKv] : []), ...later].map(plain),
+    records: [...recordsOf(kvs), ...prevKvs, ...(prevKv ? [prevKv] : [])].map(plain),
   };
 }
 
