@@ -40,8 +40,10 @@ export function restorable(targets: readonly Target[], flags: Flags): Target[] {
 }
 
 /**
- * V8 compiles a member's code for a replay during its first 60,000 writes, so the usual warm-up lasts
- * that long. At the fixed rate, CPU time is counted in steps of 10 ms, which should be a small part of the run.
+ * The usual warm-up has 60,000 writes. V8's background threads take a quarter of a member's CPU time
+ * after 20,000 writes of the recording, and level off below a tenth after 40,000.
+ *
+ * At the fixed rate, CPU time is counted in steps of 10 ms, which should be a small part of the run.
  */
 const LENGTHS = {
   full: {
