@@ -1,5 +1,5 @@
 import { messageOf } from "@kvorum/base";
-import { heldDirectories } from "@kvorum/base/node";
+import { heldDirectories, pinDirectory } from "@kvorum/base/node";
 import { BackendError } from "./port.ts";
 
 /**
@@ -12,4 +12,16 @@ export function checkDirectory(path: string): void {
   } catch (cause) {
     throw new BackendError("IO", messageOf(cause), { cause });
   }
+}
+
+/**
+ * A path to a held directory that no later mount can lead elsewhere, until it is disposed of. It is
+ * the usual path if the directory isn't held, or if the system has no such paths.
+ * @throws as `checkDirectory` and `pinDirectory`
+ */
+export function lastingDirectory(path: string): { readonly path: string } & Disposable {
+  if (!heldDirectories.has(path)) return { path, [Symbol.dispose]() {} };
+  checkDirectory(path);
+  const pinned = pinDirectory(path);
+  return { path: pinned.lastingPath() ?? path, [Symbol.dispose]: () => pinned.close() };
 }

@@ -1,7 +1,7 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
-import { heldDirectories, pinDirectory } from "@kvorum/base/node";
 import { ClassicLevel } from "classic-level";
+import { lastingDirectory } from "../../port/check-directory.ts";
 import { LEVELDB_TABLE_BYTES } from "./limits.ts";
 import { type LeveldbSettings, settingsOf } from "./settings.ts";
 
@@ -22,13 +22,13 @@ export async function openStore(
   directory: string,
   settings: LeveldbSettings = settingsOf({}),
 ): Promise<LeveldbStore> {
-  const pinned = heldDirectories.has(directory) ? pinDirectory(directory) : undefined;
+  const lasting = lastingDirectory(directory);
   try {
-    const store = await openAt(pinned?.lastingPath() ?? directory, settings);
-    store.once("closed", () => pinned?.close());
+    const store = await openAt(lasting.path, settings);
+    store.once("closed", () => lasting[Symbol.dispose]());
     return store;
   } catch (error) {
-    pinned?.close();
+    lasting[Symbol.dispose]();
     throw error;
   }
 }

@@ -265,7 +265,7 @@ export class LmdbBackend implements FastBackend {
       }
       const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
       this.#startedCommits ??= await awaitCommits(data, this.#warn);
-      // A thread that has just started has opened the file by its path.
+      // A volume may have been mounted while the thread started.
       checkDirectory(this.#directory);
       this.#idleCommits.used();
       return use(this.#startedCommits);

@@ -81,7 +81,10 @@ class CommittingStore implements ServedStore<Work, Result> {
   }
 
   work(work: Work): Result {
-    if (work.kind === "open") return this.#result();
+    if (work.kind === "open") {
+      this.#opened = { ...this.#open(work.path), file: this.#file };
+      return this.#result();
+    }
     if (work.kind === "move") {
       this.#closeEnvironment();
       this.#file = work.file;

@@ -4,8 +4,8 @@ import type { ValueEncoding } from "../../../shared/compression/value-encoding.t
 
 /** The store's requests to its commit thread, other than commits. */
 export type Work =
-  /** Opens the store, and changes nothing. */
-  | { readonly kind: "open" }
+  /** Opens the store, and changes nothing. `path` leads to its file until the response. */
+  | { readonly kind: "open"; readonly path: string }
   /** Creates an empty copy of the store. */
   | { readonly kind: "beginCopy" }
   /** Copies some more; a long step is for a store without requests. */

@@ -1,14 +1,18 @@
-import { nodeClock } from "@kvorum/base/node";
+import { hash } from "node:crypto";
+import { cpSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { join } from "node:path";
+import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { engine } from "../engine.ts";
 
-const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0, lateError: "" }));
+const refusals = vi.hoisted(() => ({ left: 0, lateLeft: 0, lateError: "", onStart() {} }));
 
 vi.mock("node:worker_threads", async (original) => {
   const threads = await original<typeof import("node:worker_threads")>();
   const Worker = new Proxy(threads.Worker, {
     construct(target, args) {
+      refusals.onStart();
       if (refusals.left-- > 0) throw new Error("EAGAIN");
       const lateFailure = `throw new Error("${refusals.lateError}")`;
       if (refusals.lateLeft-- > 0) return new target(lateFailure, { eval: true });
@@ -66,4 +70,23 @@ test("a commit gives up after a minute, however few tries that took", async () =
   const store = await openStore(() => void now.mockReturnValue(Number.MAX_SAFE_INTEGER));
   refusals.lateLeft = 2;
   await expect(store.commit(ops)).rejects.toThrow("Cannot find");
+});
+
+test("a thread that starts during a mount leaves the mounted store as it is", async (context) => {
+  context.skip(process.platform !== "linux", "only Linux has paths for open directories");
+  const root = scratchDirectory("threads");
+  const [directory, real] = [join(root, "db"), join(root, "real")];
+  const store = await engine.open({ directory });
+  onTestFinished(() => store.close());
+  using _hold = nodeFileSystem.holdDirectory(directory);
+  cpSync(directory, real, { recursive: true });
+  const contentOf = (path: string) =>
+    readdirSync(path).map((name) => [name, hash("md5", readFileSync(join(path, name)))]);
+  const before = contentOf(real);
+  vi.spyOn(refusals, "onStart").mockImplementationOnce(() => {
+    renameSync(directory, join(root, "hidden"));
+    renameSync(real, directory);
+  });
+  await expect(store.commit(ops)).rejects.toThrow("a volume was mounted over it");
+  expect(contentOf(directory)).toEqual(before);
 });

@@ -1,7 +1,9 @@
 import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
+import { basename, dirname, join } from "node:path";
 import { messageOf } from "@kvorum/base";
 import { isOutOfThreads, nodeClock } from "@kvorum/base/node";
+import { lastingDirectory } from "../../../port/check-directory.ts";
 import type { OpenOptions } from "../../../port/port.ts";
 import { CommitThread } from "../../../shared/commit/commit-thread.ts";
 import { EngineThread } from "../../../shared/thread/engine-thread.ts";
@@ -41,13 +43,15 @@ export function startCommits(
  * it may last only a moment, while a commit that fails ends the member.
  */
 export async function awaitCommits(...start: Parameters<typeof startCommits>): Promise<Commits> {
-  const [, warn] = start;
+  const [{ file }, warn] = start;
   const deadlineMs = nodeClock.nowMs() + THREAD_START_WAIT_MS;
   for (let tries = 1; ; tries++) {
     let commits: Commits | undefined;
     try {
+      // A volume may be mounted while the thread starts, and opening a store writes its lock file.
+      using directory = lastingDirectory(dirname(file));
       commits = startCommits(...start);
-      await commits.ask({ kind: "open" });
+      await commits.ask({ kind: "open", path: join(directory.path, basename(file)) });
       return commits;
     } catch (error) {
       const mayPass = isShortage(error, tries);
