@@ -189,8 +189,11 @@ it.each([
   ["--endpoint http://a:b@127.0.0.1:0", "give them with --user"],
   ["--keys 10,20 --streams 1,2 --entropy 0,1", "--streams, --keys, --entropy are 3 lists"],
   ["--keys 10,20 --engines leveldb?block=4KiB,8KiB&cache=1MB,2MB", "--keys, block, cache are 3"],
-  ["--value-size 100-10", '--value-size "100-10": give bytes, such as 256, or a range'],
-  ["--value-size 256,4k", '--value-size "4k": give bytes'],
+  [
+    "--value-size 100-10",
+    '--value-size "100-10": give a size such as 256, 4KB or 1MiB, or a range',
+  ],
+  ["--value-size 256,4k", '--value-size "4k": give a size'],
   ["--value-size 1-2000000", "--value-size 2000000: must be from 0 to 1048576"],
   ["engines --distribution zipf", '--distribution "zipf": must be one of uniform, zipfian'],
   ["engines --seed 1.5", "--seed 1.5: must be from 0"],
