@@ -155,7 +155,8 @@ test("hold up no compaction when their clients stop reading", async () => {
   const { header } = await client.kv.get("k");
   await client.kv.compact(header.revision, { physical: true });
   const compacted = "11 etcdserver: mvcc: required revision has been compacted";
-  expect(await Promise.all(reads.map((read) => read()))).toEqual([compacted, compacted]);
+  // The range and the deletion list less than the write buffer holds, so their records are saved.
+  expect(await Promise.all(reads.map((read) => read()))).toEqual(["0", compacted]);
   const timedOut = "14 etcdserver: request timed out";
-  expect([await watch(), await deletion()]).toEqual([timedOut, timedOut]);
+  expect([await watch(), await deletion()]).toEqual([timedOut, "0"]);
 });
