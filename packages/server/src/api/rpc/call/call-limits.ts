@@ -20,6 +20,8 @@ const TXN = `${KV}/Txn`;
 const FREE: Cost = { callBytes: 0, requestFactor: 0 };
 /** A waiter has a watch and a key of its own, and both repeat the name. Source: an estimate. */
 const WAITER: Cost = { callBytes: 8_192, requestFactor: 4 };
+/** It may also have a lease, and a write or a range that waits. Source: the heap in a flood of locks. */
+const CONTENDER: Cost = { ...WAITER, callBytes: 10_240 };
 /** A string takes up to two bytes for each byte of UTF-8. */
 const OTHER: Cost = { callBytes: 0, requestFactor: 2 };
 
@@ -37,8 +39,8 @@ const COSTS: Readonly<Record<string, Cost>> = {
   },
   // Its watchers are counted apart. Source: measured in Node 24.
   "/etcdserverpb.Watch/Watch": { callBytes: 2_400, requestFactor: 0 },
-  "/v3lockpb.Lock/Lock": WAITER,
-  "/v3electionpb.Election/Campaign": WAITER,
+  "/v3lockpb.Lock/Lock": CONTENDER,
+  "/v3electionpb.Election/Campaign": CONTENDER,
   "/v3electionpb.Election/Observe": WAITER,
 };
 
