@@ -1,18 +1,18 @@
 import { existsSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
-import { retireOutdatedBundle } from "./scripts/package/state.mjs";
+import { bundledScripts } from "./scripts/package/plugins.mjs";
+import { isBundled, retireOutdatedBundle } from "./scripts/package/state.mjs";
 import { DEADLINE_MS } from "./tests/support/deadline.ts";
 import { ListSkips } from "./tests/support/list-skips.ts";
 import { SlowestFirst } from "./tests/support/slowest-first.ts";
-import { filesLeftOut, ISOLATED, tierOf } from "./tests/support/tiers.ts";
+import { ISOLATED, KIT_FILES, leftOutOf } from "./tests/support/tiers.ts";
 
 const here = fileURLToPath(new URL(".", import.meta.url));
 
 const UNITS = ["packages/*/src/**/*.test.ts", "tests/*.test.ts", "tests/sim/**/*.test.ts"];
 const ENGINES = ["packages/{backends,conformance,rocksdb}/src/**/*.test.ts"];
 const PROCESSES = ["bench/src/**/*.test.ts", "tests/**/*.test.ts"];
-const AFTER_UNITS = { sequence: { groupOrder: 1 } };
 
 // What `npm run test:etcd` has built takes precedence over the etcd on PATH.
 for (const [variable, folder] of Object.entries({
@@ -29,36 +29,28 @@ retireOutdatedBundle();
 process.env.NODE_COMPILE_CACHE ??= `${here}.kvorum/compile-cache`;
 
 const tier = process.env.KVORUM_TEST_TIER;
-const leftOut = filesLeftOut(process.env);
-/** A reporter, because this file itself is evaluated once for each project. */
-const skippedFiles = {
-  onInit() {
-    for (const file of tier === "sample" ? leftOut : []) {
-      if (tierOf(file) === "sample") console.log(`skipped: ${file} is not in this sample`);
-    }
-  },
-};
 
 /**
- * Tests, their workers and their children run the sources. Executables run the bundle, which starts
- * faster, unless it is outdated.
+ * Tests run the sources. Executables, threads and children run the bundle, which starts faster, unless
+ * it is outdated.
  * No test is retried: a write that is lost once is a fault.
  */
 export default defineConfig({
+  plugins: isBundled() ? [bundledScripts(here)] : [],
   test: {
     projects: [
       { name: "units", include: UNITS, exclude: [...ENGINES, ...ISOLATED] },
-      { name: "stores", include: ENGINES, exclude: ISOLATED, ...AFTER_UNITS },
-      { name: "isolated", include: ISOLATED, isolate: true, ...AFTER_UNITS },
-      { name: "processes", include: PROCESSES, exclude: [...UNITS, ...ISOLATED], ...AFTER_UNITS },
+      { name: "stores", include: ENGINES, exclude: ISOLATED },
+      { name: "isolated", include: ISOLATED, isolate: true },
+      { name: "processes", include: PROCESSES, exclude: [...UNITS, ...ISOLATED] },
     ].map((test) => ({ extends: true, test })),
     // Each project adds its own to these.
-    exclude: leftOut,
-    ...(tier && { reporters: ["default", skippedFiles, new ListSkips()] }),
+    exclude: [...leftOutOf(tier), ...(process.env.KVORUM_TEST_IS_KIT_CHECKED ? [KIT_FILES] : [])],
+    ...(tier && { reporters: ["default", new ListSkips()] }),
     // To import everything anew for each file would take as long as most of their tests do.
     isolate: false,
     // More than the two cores of CI: tests wait for disks and elections, most of all the slow ones.
-    maxWorkers: tier === "guard" || tier === "full" ? 4 : 3,
+    maxWorkers: tier === "full" ? 4 : 3,
     setupFiles: [
       "tests/support/record-cost.ts",
       "tests/support/require-assertions.ts",

@@ -21,6 +21,6 @@ const env = {
   KVORUM_FAULT_BACKENDS: values.backends,
 };
 const vitest = join(root, "node_modules", ".bin", "vitest");
-const tests = ["tests/cluster/faults.guard.test.ts", "tests/cluster/certificates.slow.test.ts"];
+const tests = ["tests/cluster/faults.slow.test.ts", "tests/cluster/certificates.slow.test.ts"];
 const run = ["run", ...tests, "--disable-console-intercept"];
 process.exitCode = spawnSync(vitest, run, { cwd: root, env, stdio: "inherit" }).status ?? 1;

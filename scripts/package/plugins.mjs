@@ -1,6 +1,7 @@
 // The bundler's plugins for this workspace.
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join, relative } from "node:path";
+import { pathToFileURL } from "node:url";
 import { rolldown } from "rolldown";
 import { lineTable, WITH_MAPS } from "./line-tables.mjs";
 import { STAMP } from "./stamp.mjs";
@@ -102,11 +103,35 @@ function scripts(root, { place, consoleUrl }) {
         .replace(CONSOLE_URL, consoleUrl);
       const placed = named.replaceAll(SCRIPT, (_, path) => {
         const source = join(id, "..", path);
-        const name = relative(root, source).replace(/^packages\/|src\/|\.ts$/g, "");
-        const extension = THREADS.get(relative(join(root, "packages"), source)) ?? "js";
-        return place.call(this, source, `scripts/${name.replaceAll("/", "-")}.${extension}`);
+        return place.call(this, source, scriptFile(root, source));
       });
       // No line has moved, so the source map holds.
+      return { code: placed, map: null };
+    },
+  };
+}
+
+/** Where in the package the script with this source is. */
+function scriptFile(root, source) {
+  const name = relative(root, source).replace(/^packages\/|src\/|\.ts$/g, "");
+  const extension = THREADS.get(relative(join(root, "packages"), source)) ?? "js";
+  return `scripts/${name.replaceAll("/", "-")}.${extension}`;
+}
+
+/**
+ * For the tests: makes the sources start the bundled scripts of their threads and children, which
+ * takes a third of the CPU time.
+ */
+export function bundledScripts(root) {
+  return {
+    name: "bundled-scripts",
+    enforce: "pre",
+    transform(code, id) {
+      if (id.endsWith(".test.ts") || !code.includes("import.meta.url")) return null;
+      const placed = code.replaceAll(SCRIPT, (asItWas, path) => {
+        const file = join(root, "dist", scriptFile(root, join(id, "..", path)));
+        return existsSync(file) ? `new URL(${JSON.stringify(pathToFileURL(file))})` : asItWas;
+      });
       return { code: placed, map: null };
     },
   };

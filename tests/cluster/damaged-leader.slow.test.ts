@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
 import { kv, put, range } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** A leader whose files are damaged while it runs, in a record that no request needs. */
 
@@ -25,7 +25,7 @@ async function damageMark(dataDir: string): Promise<number> {
   return count;
 }
 
-test.each(sampleOf(["lmdb", "sqlite"]))(
+test.each(takenInTurn(["lmdb", "sqlite"]))(
   "a leader on %s that can't send its store lets another member do so",
   async (engine) => {
     const cluster = await TestCluster.start({

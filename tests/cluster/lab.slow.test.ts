@@ -1,5 +1,3 @@
-// Only sampled, since the test of power losses restores a snapshot on each engine.
-
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -17,8 +15,8 @@ import {
 } from "../support/cluster-certificates.ts";
 import { findOnPath } from "../support/processes.ts";
 import { kv, put } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /**
  * The lab of docs/cluster-lab.md, with certificates: three members, a snapshot, all data
@@ -117,7 +115,7 @@ async function fill(cluster: TestCluster, theirs: Client, ours: Client): Promise
 
 describe("the lab", () => {
   const needsOpenssl = testUnless(whyNoCertificates());
-  for (const engines of sampleOf([
+  for (const engines of takenInTurn([
     ["lmdb", "lmdb", "lmdb"],
     ["lmdb", "leveldb", "sqlite"],
   ])) {

@@ -1,4 +1,3 @@
-// Only sampled, since alert-rules.guard.test.ts tests the rules, and the backup here only feeds them.
 // The packaged rules and dashboard, in a real Prometheus that scrapes two clusters as one job.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,3 @@
-// Only sampled, since the simulation of the founding crashes the same steps on every commit.
 import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { createPrng } from "@kvorum/base";

@@ -2,7 +2,7 @@ import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { CheckedLoad, isAway } from "../support/checked-load.ts";
 import { CheckedWatches } from "../support/checked-watches.ts";
@@ -11,20 +11,20 @@ import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { hex, plain } from "../support/compare-responses.ts";
 import { NO_REPAIR } from "../support/no-repair.ts";
 import { kv, lease, maintenance, range } from "../support/rpc.ts";
-import { sampleOf, sampleSize } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /**
  * Members whose bounds are so low that a small store goes the ways of a large one: checkpoints,
  * responses in parts, entries that are read back. They are ended and started under load, and must
  * respond as the reference does, a member with the usual bounds that runs throughout.
- * KVORUM_SMALL_ROUNDS says how often, KVORUM_SMALL_BACKENDS on which engines.
+ * KVORUM_SMALL_BACKENDS says on which engines.
  */
 
 const seed = testSeed();
-const rounds = Number(process.env.KVORUM_SMALL_ROUNDS ?? sampleSize({ whole: 3, sample: 1 }));
+const rounds = scaled(1);
 const engines =
   process.env.KVORUM_SMALL_BACKENDS?.split(",") ??
-  sampleOf(["lmdb", "leveldb", "sqlite"], 2).map((name, i) =>
+  takenInTurn(["lmdb", "leveldb", "sqlite"], 2).map((name, i) =>
     (seed + i) % 2 === 0 ? name : `${name}?values=zstd`,
   );
 

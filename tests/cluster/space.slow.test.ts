@@ -8,8 +8,8 @@ import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { findEtcd } from "../support/processes.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 const QUOTA_BYTES = 12_000_000;
 const VALUE_BYTES = 50_000;
@@ -45,7 +45,7 @@ function cured(client: Client): Promise<true> {
   });
 }
 
-test.each(sampleOf([...diskEngines(), MODULE]))(
+test.each(takenInTurn([...diskEngines(), MODULE]))(
   "%s ends its alarm after a kill",
   async (engine) => {
     const { cluster, client } = await start([kvorumOn(engine), SMALL, SPACE]);

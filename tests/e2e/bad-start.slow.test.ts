@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { kv, put, Rpc, range } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** Starts that can't succeed say why and change nothing; others are not disturbed. */
 
@@ -92,7 +92,7 @@ describe("texts in another encoding", () => {
   });
 });
 
-describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
+describe.each(takenInTurn(["lmdb", "leveldb", "sqlite", "memory"]))(
   "a data directory of %s",
   (engine) => {
     // Between two persistent engines the store would be converted.
@@ -126,7 +126,7 @@ describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))(
 );
 
 // Engines see nothing of the log; one that keeps its data and one that doesn't stand for all.
-test.each(sampleOf(["lmdb", "memory"]))(
+test.each(takenInTurn(["lmdb", "memory"]))(
   "a log of %s that is damaged in the middle is refused, and left as it is",
   async (engine) => {
     const node = await startKvorum(engine);
@@ -177,7 +177,7 @@ function recordAfter(segment: Buffer, offset: number): number {
   return at;
 }
 
-describe.each(sampleOf(["lmdb", "sqlite"]))("in %s, which checks no keys,", (engine) => {
+describe.each(takenInTurn(["lmdb", "sqlite"]))("in %s, which checks no keys,", (engine) => {
   test.each([
     ["auth", "authRevision"],
     ["cluster", "clusterVersion"],

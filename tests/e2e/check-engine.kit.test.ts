@@ -3,14 +3,14 @@ import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** The whole command, from the package. RocksDB's own test runs the same checks of the port. */
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const EXAMPLES = ["./examples/bitcask-engine.mjs", "./examples/sqlite-engine.mjs"];
 
-test.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory", ...EXAMPLES]))(
+test.each(takenInTurn(["lmdb", "leveldb", "sqlite", "memory", ...EXAMPLES]))(
   "%s breaks no rule",
   async (engine) => {
     const scratch = scratchDirectory("check-engine");

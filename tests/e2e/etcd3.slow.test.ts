@@ -1,11 +1,11 @@
 import { Etcd3, type Watcher } from "etcd3";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** A second foreign client, the npm package etcd3, against a node on each engine. */
 
-const ENGINES = sampleOf(["lmdb", "leveldb", "sqlite", "memory"]);
+const ENGINES = takenInTurn(["lmdb", "leveldb", "sqlite", "memory"]);
 
 describe.each(ENGINES)("etcd3 on %s", (engine) => {
   let node: ServerProcess;

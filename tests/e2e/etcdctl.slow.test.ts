@@ -1,5 +1,3 @@
-// Only sampled, since etcdutl.guard.test.ts has etcd restore a snapshot.
-
 import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -14,8 +12,8 @@ import {
   startEtcd,
   startKvorum,
 } from "../support/processes.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** The real etcdctl against a node on each engine. */
 
@@ -28,7 +26,7 @@ const needsEtcd = testUnless(
 );
 const env = { ...process.env, ETCDCTL_API: "3" };
 
-describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engine) => {
+describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engine) => {
   let node: ServerProcess;
 
   beforeAll(async () => {

@@ -11,8 +11,8 @@ import {
   startKvorum,
 } from "../support/processes.ts";
 import { kv, put, Rpc, range } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** The data directory of one program given to the other: refused, and as good as before. */
 
@@ -52,7 +52,7 @@ function contentOf(directory: string): Map<string, string> {
 }
 
 describe("a data directory", () => {
-  for (const engine of sampleOf(["lmdb", "leveldb", "sqlite"])) {
+  for (const engine of takenInTurn(["lmdb", "leveldb", "sqlite"])) {
     needsEtcd(`of Kvorum on ${engine} is refused by etcd`, async () => {
       const dataDir = join(scratchDirectory("foreign"), "data");
       await writeAndStop(await startKvorum(engine, { dataDir }));

@@ -1,8 +1,7 @@
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { runKillRounds } from "../support/kill-rounds.ts";
-import { sampleSize } from "../support/sample.ts";
 
 /**
  * Nodes that are killed under load lose nothing that they acknowledged. More rounds, and a seed
@@ -18,7 +17,7 @@ const engines = only === undefined ? [...diskEngines(), "memory"] : [only];
 
 for (const engine of engines) {
   // What the memory engine adds is little: its starts replay the whole log.
-  const count = Number(rounds ?? sampleSize({ whole: engine === "memory" ? 4 : 10, sample: 2 }));
+  const count = Number(rounds ?? scaled(engine === "memory" ? 1 : 2));
   test(
     `${count} kills on ${engine} lose nothing acknowledged (seed ${seed})`,
     async () => {

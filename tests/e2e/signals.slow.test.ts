@@ -7,7 +7,7 @@ import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signals.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** What a node does on SIGTERM and SIGINT, and what it says meanwhile. */
 
@@ -41,7 +41,7 @@ function lines(node: ServerProcess): Record<string, unknown>[] {
 
 const messages = (node: ServerProcess) => lines(node).map(({ msg }) => msg);
 
-describe.each(sampleOf(["lmdb", "leveldb", "sqlite", "memory"]))("on %s", (engine) => {
+describe.each(takenInTurn(["lmdb", "leveldb", "sqlite", "memory"]))("on %s", (engine) => {
   test.each([
     ["SIGTERM", "terminated"],
     ["SIGINT", "interrupt"],

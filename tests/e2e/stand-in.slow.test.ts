@@ -1,5 +1,3 @@
-// Only sampled, since it tests the commands under etcd's names.
-
 import { execFileSync, spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

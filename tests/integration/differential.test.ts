@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import {
   comparable,
@@ -13,7 +13,6 @@ import { diskEngines } from "../support/engines.ts";
 import { findEtcd, startEtcd, startKvorum } from "../support/processes.ts";
 import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
-import { sampleSize } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 
 /**
@@ -21,9 +20,7 @@ import { testUnless } from "../support/skip.ts";
  * every error must be equal, field by field. The hashes of the stores must be equal, too.
  */
 const ENGINES = diskEngines();
-const OPS = Number(
-  process.env.KVORUM_DIFFERENTIAL_OPS ?? sampleSize({ whole: 17_000, sample: 1_000 }),
-);
+const OPS = scaled(1_000);
 const TEST_TIMEOUT_MS = 900_000;
 /** Reads that follow each other are sent together. */
 const READS_AT_ONCE = 16;

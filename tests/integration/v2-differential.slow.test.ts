@@ -1,5 +1,5 @@
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect } from "vitest";
 import { findV2Etcd } from "../support/etcd-release.ts";
 import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
@@ -9,7 +9,7 @@ import { askV2, comparableV2, type V2Request } from "../support/v2-client.ts";
 
 /** The same requests of the v2 API to Kvorum and to an etcd that still has it. */
 
-const REQUESTS = Number(process.env.KVORUM_V2_REQUESTS ?? 1_000);
+const REQUESTS = scaled(1_000);
 const WATCH_ROUNDS = 10;
 const seed = testSeed();
 const etcd = findV2Etcd();

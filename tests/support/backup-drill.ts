@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { createPrng, type Prng } from "@kvorum/base";
-import { scratchDirectory, testSeed } from "@kvorum/base/testing";
+import { scaled, scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import {
   asRoot,
@@ -20,7 +20,6 @@ import { whyNotMixed } from "./etcd-release.ts";
 import { findEtcd, findRestorer, startEtcd, startKvorum } from "./processes.ts";
 import { auth, deleteRange, kv, lease, put, Rpc } from "./rpc.ts";
 import { S3_ENV } from "./s3-server.ts";
-import { sampleSize } from "./sample.ts";
 
 /** A cluster under load and faults is destroyed, and restored to revisions at which it was read. */
 
@@ -29,7 +28,7 @@ const seed = testSeed();
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const ENGINES = ["lmdb", "leveldb", "sqlite"];
 const OUTAGE_MS = 1000 * Number(process.env.KVORUM_BACKUP_OUTAGE_SECONDS ?? 4);
-const RESTORES = sampleSize({ whole: 20, sample: 3 });
+const RESTORES = scaled(3);
 const WITHIN_MS = 90_000;
 
 type State = Awaited<ReturnType<typeof readState>>;

@@ -1,60 +1,35 @@
 import { readFileSync } from "node:fs";
-import { expect, test } from "vitest";
-import { allTestFiles, drawSample, filesLeftOut, tierOf } from "./tiers.ts";
+import { RELEASE_SCALE } from "@kvorum/base/testing";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { leftOutOf } from "./tiers.ts";
+import { takenInTurn } from "./turns.ts";
 
-const files = allTestFiles();
-const sampled = files.filter((file) => tierOf(file) === "sample");
 const sourceOf = (file: string) => readFileSync(new URL(`../../${file}`, import.meta.url), "utf8");
 
-test.each([
-  ["tests/e2e/guard.test.ts", "quick"],
-  ["packages/mvcc/src/new.model.test.ts", "quick"],
-  ["packages/mvcc/src/new.model.slow.test.ts", "sample"],
-  ["packages/rocksdb/src/new.guard.test.ts", "guard"],
-  ["packages/conformance/src/new.kit.test.ts", "kit"],
-])("%s is in the tier %s", (file, tier) => {
-  expect(tierOf(file)).toBe(tier);
+test("only the quick tier leaves out slow files", () => {
+  expect(leftOutOf("quick")).toContain("**/*.slow.test.ts");
+  expect(leftOutOf("full")).toEqual([]);
+  expect(leftOutOf(undefined)).toEqual([]);
+  expect(() => leftOutOf("fast")).toThrow("KVORUM_TEST_TIER=fast");
 });
 
-/** What a test uses to cut the power, crash a disk, convert, adopt, back up, restore or install. */
-const GUARDING_CODE =
-  /PowerDisk|\.crash\(|run(Kill|Fault|Install)Rounds|\bADOPT\b|adopt-etcd-data|convertToEtcd|"(convert|restore)"|backup-url|support\/backup|writeMutant|"pack"/;
-
-test("a file with the code of a guard is only sampled if it says why", () => {
-  const unexplained = sampled.filter((file) => {
-    const source = sourceOf(file);
-    return GUARDING_CODE.test(source) && !source.startsWith("// Only sampled, since ");
-  });
-  expect(unexplained, 'name these .guard, or begin them with "// Only sampled, since"').toEqual([]);
-});
-
-test.each(["tests/e2e/kill.test.ts", "tests/e2e/power-loss.guard.test.ts"])(
+test.each(["tests/e2e/kill.test.ts", "tests/e2e/power-loss.slow.test.ts"])(
   "CI runs %s on each engine",
   (file) => {
     expect(sourceOf(file)).toContain("diskEngines()");
-    expect(sourceOf(file)).not.toMatch(/sampleOf\([^)]*diskEngines/);
+    expect(sourceOf(file)).not.toMatch(/takenInTurn\([^)]*diskEngines/);
   },
 );
 
-test("commits draw different samples, and each always the same", () => {
-  expect(drawSample(files, "a", 20)).toHaveLength(20);
-  expect(drawSample(files, "a", 20)).toEqual(drawSample(files, "a", 20));
-  const draws = Array.from({ length: 30 }, (_, commit) => drawSample(files, String(commit), 20));
-  expect(new Set(draws.flat()).size).toBeGreaterThan(sampled.length / 2);
-});
-
-test("each file runs in one tier, and all in a run without a tier", () => {
-  const run = ["quick", "guard", "sample", "kit"].flatMap((tier) => {
-    const leftOut = filesLeftOut({ KVORUM_TEST_TIER: tier, KVORUM_TEST_FILES: "1e6" });
-    return files.filter((file) => !leftOut.includes(file));
+test("each set-up has its turn in some commit, and all have one in a release's check", () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const setUps = ["a", "b", "c", "d", "e"];
+  vi.stubEnv("KVORUM_TEST_SCALE", "1");
+  const turns = Array.from({ length: 60 }, (_, commit) => {
+    vi.stubEnv("KVORUM_TEST_COMMIT", String(commit));
+    return takenInTurn(setUps).join();
   });
-  expect(run.sort()).toEqual(files.toSorted());
-  expect(filesLeftOut({ KVORUM_TEST_TIER: "full" })).toEqual([]);
-  expect(filesLeftOut({})).toEqual([]);
-});
-
-test("an unknown tier, or a sample without a size, is refused", () => {
-  expect(() => filesLeftOut({ KVORUM_TEST_TIER: "fast" })).toThrow("KVORUM_TEST_TIER=fast");
-  const env = { KVORUM_TEST_TIER: "sample", KVORUM_TEST_FILES: "5m" };
-  expect(() => filesLeftOut(env)).toThrow('not "5m"');
+  expect(new Set(turns)).toEqual(new Set(setUps));
+  vi.stubEnv("KVORUM_TEST_SCALE", String(RELEASE_SCALE));
+  expect(takenInTurn(setUps)).toEqual(setUps);
 });

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } fro
 import { openTarget } from "./open-target.ts";
 import { namesIn } from "./test-contract.ts";
 
-// Responses that a real server gives only rarely. s3-target.guard.test.ts has the usual ones.
+// Responses that a real server gives only rarely. s3-target.slow.test.ts has the usual ones.
 
 const BYTES = Buffer.from("bytes");
 const COMPLETE = "<IsTruncated>false</IsTruncated>";

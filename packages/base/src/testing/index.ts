@@ -4,4 +4,4 @@ export { type IntegerField, Mutator, varint } from "./mutator.ts";
 export { endChildren, owned, startProcess, type TestProcess } from "./processes.ts";
 export { reservePort, reserveUrl } from "./reserve-port.ts";
 export { removeScratch, scratchDirectory } from "./scratch.ts";
-export { isSeedGiven, testSeed, testSeeds } from "./seeds.ts";
+export { isSeedGiven, RELEASE_SCALE, scaled, testSeed, testSeeds } from "./seeds.ts";

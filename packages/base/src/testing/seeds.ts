@@ -3,6 +3,16 @@ import { createHash, randomInt } from "node:crypto";
 /** Seeds are short enough to type, and a test may add to them without leaving 32 bits. */
 const SEED_LIMIT = 1_000_000;
 
+/** The KVORUM_TEST_SCALE of a release's check. Each of the four disk engines then has a round. */
+export const RELEASE_SCALE = 4;
+
+/** Multiplies a number of rounds, seeds or random requests by KVORUM_TEST_SCALE, which is 1 in CI. */
+export function scaled(count: number): number {
+  const scale = wholeNumberIn("KVORUM_TEST_SCALE") ?? 1;
+  if (scale === 0) throw new Error("KVORUM_TEST_SCALE is 0, but must be at least 1");
+  return count * scale;
+}
+
 export interface SeedOptions {
   /** The seed unless KVORUM_SEED is set, for a test that must get the same inputs in every run. */
   readonly fixed?: number;
@@ -10,7 +20,7 @@ export interface SeedOptions {
 
 /**
  * Returns and prints the seed of a random test. It is KVORUM_SEED if that is set. Otherwise it
- * follows from KVORUM_TEST_SAMPLE, which is the commit in CI, so that a commit's run can be
+ * follows from KVORUM_TEST_COMMIT, which `npm test` and CI set, so that a commit's run can be
  * repeated. Without either it is random.
  */
 export function testSeed({ fixed }: SeedOptions = {}): number {
@@ -20,12 +30,12 @@ export function testSeed({ fixed }: SeedOptions = {}): number {
 }
 
 /**
- * Returns `count` consecutive seeds, beginning with that of `testSeed`. KVORUM_SEEDS sets another
- * count, and KVORUM_SEED without it replays one seed.
+ * Returns `scaled(count)` consecutive seeds, beginning with that of `testSeed`. KVORUM_SEEDS sets
+ * another count, and KVORUM_SEED without it replays one seed.
  */
 export function testSeeds(count: number, options: SeedOptions = {}): number[] {
   const first = testSeed(options);
-  const length = wholeNumberIn("KVORUM_SEEDS") ?? (isSeedGiven() ? 1 : count);
+  const length = wholeNumberIn("KVORUM_SEEDS") ?? (isSeedGiven() ? 1 : scaled(count));
   return Array.from({ length }, (_, i) => first + i);
 }
 
@@ -35,9 +45,9 @@ export function isSeedGiven(): boolean {
 }
 
 function drawSeed(): number {
-  const sample = process.env.KVORUM_TEST_SAMPLE;
-  if (!sample) return randomInt(SEED_LIMIT);
-  return createHash("sha256").update(sample).digest().readUInt32BE() % SEED_LIMIT;
+  const commit = process.env.KVORUM_TEST_COMMIT;
+  if (!commit) return randomInt(SEED_LIMIT);
+  return createHash("sha256").update(commit).digest().readUInt32BE() % SEED_LIMIT;
 }
 
 function wholeNumberIn(variable: string): number | undefined {

@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
-import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, type TestContext, test } from "vitest";
 import { superviseChecks } from "../check/supervisor.ts";
 import { type RuleResult, verdictText } from "../check/verdict.ts";
@@ -20,7 +19,7 @@ import { MUTANTS, type Mutant, writeMutant } from "./test-mutants.ts";
 /** The kit as the subject of a mutation test. That the example itself passes is tested beside it. */
 
 /** A sample has the first of each rule's bugs about files, and one in twelve of the others. */
-const sample = process.env.KVORUM_TEST_SAMPLE;
+const sample = scaled(1) < RELEASE_SCALE ? (process.env.KVORUM_TEST_COMMIT ?? "0") : undefined;
 const drawn = FILE_MUTANTS.filter(({ rule, bug }, i) => {
   if (!sample || FILE_MUTANTS[i - 1]?.rule !== rule) return true;
   return draw(bug, 12) === 0;

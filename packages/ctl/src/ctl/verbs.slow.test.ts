@@ -1,4 +1,3 @@
-// Only sampled, since it tests the commands' arguments and output.
 import { execFile } from "node:child_process";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";

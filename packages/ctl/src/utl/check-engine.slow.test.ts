@@ -1,5 +1,3 @@
-// Only sampled, since it tests the command around the kit.
-
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";

@@ -1,4 +1,3 @@
-// Only sampled, since it tests the disk of the simulations.
 import { testEngine } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import type { Op } from "../../port/port.ts";

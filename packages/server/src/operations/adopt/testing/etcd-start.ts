@@ -1,5 +1,5 @@
 // How etcd reads a WAL and its .snap files, which is not how Kvorum does. Source: ValidSnapshotEntries,
-// ReadAll and recoverSnapshot of 3.6.18 and 3.7.5. way-back.guard.test.ts asks the real ones.
+// ReadAll and recoverSnapshot of 3.6.18 and 3.7.5. way-back.slow.test.ts asks the real ones.
 import { WireReader } from "@kvorum/api";
 import { assert, type FileSystem } from "@kvorum/base";
 import type { Entry } from "@kvorum/raft";

@@ -10,8 +10,8 @@ import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.t
 import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
 import { SoleMember } from "../support/salvage.ts";
-import { sampleOf } from "../support/sample.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** Each kind of damage on a sole member with a purged WAL, and an operator who does as advised. */
 
@@ -199,17 +199,17 @@ async function expectWayBack(member: SoleMember, kind: string, start = startHere
   expect(lost.length, report).toBeLessThanOrEqual(LOST_MAX[kind] ?? 0);
 }
 
-describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))("%s", (engine) => {
+describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("%s", (engine) => {
   const member = new SoleMember(engine);
   beforeAll(() => seed(member));
 
-  test.each(sampleOf(Object.keys(DAMAGE), 5))("%s, while it is stopped", async (kind) => {
+  test.each(takenInTurn(Object.keys(DAMAGE), 5))("%s, while it is stopped", async (kind) => {
     member.resetTo("seed");
     DAMAGE[kind]!(member);
     await expectWayBack(member, kind);
   });
 
-  const whileRunning = sampleOf(["value", "page", "truncate", "delete", "older"], 2);
+  const whileRunning = takenInTurn(["value", "page", "truncate", "delete", "older"], 2);
   test.each(whileRunning)("%s, while it runs", async (kind) => {
     member.resetTo("seed");
     // A process, since the engine's library may end it with a signal.

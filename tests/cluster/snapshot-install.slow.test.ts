@@ -1,27 +1,26 @@
 import { fileURLToPath } from "node:url";
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import { PeerNetwork } from "../support/cluster-network.ts";
 import { runInstallRounds } from "../support/install-rounds.ts";
 import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.ts";
-import { sampleOf, sampleSize } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /**
  * Followers that take snapshots of the leader under load and are killed meanwhile, on each engine.
- * KVORUM_INSTALL_ROUNDS says how often, KVORUM_INSTALL_BACKENDS on which engines.
+ * KVORUM_INSTALL_BACKENDS says on which engines.
  */
 
 const seed = testSeed();
 const engines =
-  process.env.KVORUM_INSTALL_BACKENDS?.split(",") ?? sampleOf(["lmdb", "leveldb", "sqlite"]);
+  process.env.KVORUM_INSTALL_BACKENDS?.split(",") ?? takenInTurn(["lmdb", "leveldb", "sqlite"]);
 const SECONDS_PER_ROUND_MAX = 300;
 const PUTS = 30;
 
 for (const [i, engine] of engines.entries()) {
   // In a second round another member is away, after a snapshot was sent; the seed says on which engine.
-  const usual = sampleSize({ whole: i === seed % engines.length ? 2 : 1, sample: 1 });
-  const rounds = Number(process.env.KVORUM_INSTALL_ROUNDS ?? usual);
+  const rounds = i === seed % engines.length ? Math.ceil(scaled(1) / 2) : 1;
   test(
     `interrupted snapshot installs on ${engine} lead to the leader's content (seed ${seed})`,
     async () => {

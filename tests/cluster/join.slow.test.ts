@@ -11,7 +11,7 @@ import { findEtcd } from "../support/processes.ts";
 import { kv, maintenance, put } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 
-/** --join over real connections. tests/sim/cluster-join.guard.test.ts has the kills and partitions. */
+/** --join over real connections. tests/sim/cluster-join.slow.test.ts has the kills and partitions. */
 
 const { memberList } = etcdserverpb.ClusterDefinition.methods;
 /** Saves the five seconds that each further voter would wait. */

@@ -12,11 +12,11 @@ import { diskEngines } from "../support/engines.ts";
 import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
 import { startKvorum } from "../support/processes.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** What was reported as done is there after a power loss that comes right behind the report. */
 
-const fileSystems = sampleOf(powerFileSystems());
+const fileSystems = takenInTurn(powerFileSystems());
 const canCutPower = fileSystems.length > 0;
 const needsPowerDisk = test.runIf(canCutPower);
 const PUTS = 60;

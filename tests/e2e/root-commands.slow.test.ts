@@ -8,8 +8,8 @@ import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { utl } from "../support/etcd-adoption.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** Root runs kvorumutl on the directory of a member that has its own user. */
 
@@ -81,7 +81,7 @@ async function waitingConversion() {
   return { home, dataDir, child, proceed };
 }
 
-test.each(sampleOf(diskEngines()))(
+test.each(takenInTurn(diskEngines()))(
   "every command leaves the files of %s to their owner",
   async (engine) => {
     const { home, dataDir, flags } = await stoppedMember(engine);
@@ -120,7 +120,7 @@ test("root's own files stay root's, also behind links", async () => {
   expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
 }, 120_000);
 
-test.each(sampleOf(["SIGINT", "SIGHUP", "SIGQUIT", "SIGKILL"] as const))(
+test.each(takenInTurn(["SIGINT", "SIGHUP", "SIGQUIT", "SIGKILL"] as const))(
   "%s leaves the files to their owner",
   async (signal) => expect(await interrupt(signal)).toEqual([]),
   120_000,

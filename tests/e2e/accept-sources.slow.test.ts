@@ -14,8 +14,8 @@ import { salvageDataDir } from "../../packages/server/src/operations/salvage/ind
 import { etcdOf } from "../support/etcd-adoption.ts";
 import { findRestorer } from "../support/processes.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
-import { sampleOf } from "../support/sample.ts";
 import { deleteStore, flipValue, storeOf } from "../support/store-damage.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** Which sources a repair and a salvage believe, and which store they take for the newest. */
 
@@ -65,7 +65,7 @@ async function expectRefused(member: SoleMember, name: string, reason: RegExp): 
   expect((await member.accept("--from", path, "--force")).err).toMatch(reason);
 }
 
-test.each(sampleOf([[[]], [["--bump-revision=0"]], [BUMP]]))(
+test.each(takenInTurn([[[]], [["--bump-revision=0"]], [BUMP]]))(
   "the snapshot of a restore with %j and the WAL make the whole store",
   async (flags: string[]) => {
     const work = async (client: Client) => {
@@ -78,7 +78,7 @@ test.each(sampleOf([[[]], [["--bump-revision=0"]], [BUMP]]))(
 );
 
 testWithEtcd("so do a snapshot of etcd and the WAL that etcdutl has begun", async () => {
-  const options = { etcd, etcdutl: findRestorer(etcd), flags: sampleOf([[], BUMP]).at(-1)! };
+  const options = { etcd, etcdutl: findRestorer(etcd), flags: takenInTurn([[], BUMP]).at(-1)! };
   const member = new SoleMember("lmdb");
   await expectRebuilt(await member.restore((client) => putMany(client, "old", 9), options));
 });

@@ -16,8 +16,8 @@ import {
   revisionId,
 } from "../support/random-damage.ts";
 import { type RestoreOptions, SoleMember, valuesOf } from "../support/salvage.ts";
-import { sampleOf } from "../support/sample.ts";
 import { rollBackStore, storeOf } from "../support/store-damage.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /**
  * A compacted store with deleted keys and users is damaged in a seeded way, and salvaged. Then:
@@ -302,8 +302,8 @@ async function readRound(fixture: Fixture, seed: number): Promise<void> {
   }
 }
 
-describe.each(sampleOf(diskEngines()))("with %s", (engine) => {
-  const beginnings = sampleOf(Object.keys(BEGINNINGS));
+describe.each(takenInTurn(diskEngines()))("with %s", (engine) => {
+  const beginnings = takenInTurn(Object.keys(BEGINNINGS));
   const fixtures = new Map<string, Promise<Fixture>>();
   const fixtureFor = (seed: number, beginning: string) => {
     const hasAuth = seed % 5 !== 4;
@@ -326,7 +326,7 @@ describe.each(sampleOf(diskEngines()))("with %s", (engine) => {
         outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
       });
     }
-    for (const seed of KVORUM_SEEDS ? seeds : sampleOf(seeds)) {
+    for (const seed of KVORUM_SEEDS ? seeds : takenInTurn(seeds)) {
       testFor(beginning)(`only the founding snapshot is taken, seed ${seed}`, async () => {
         const found = await round(await fixtureFor(seed, beginning), seed, salvageFromBefore);
         const outcome = `with sources from before: ${found}`;

@@ -18,8 +18,8 @@ import { eventually } from "../support/cluster.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
-import { sampleOf } from "../support/sample.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** A value that no engine compresses. */
 const mark = (name: string) => createHash("sha256").update(name).digest();
@@ -60,7 +60,7 @@ const stateOf = async ({ maintenance }: Client) => {
 };
 
 // RocksDB's library refuses a whole block, which here has all records.
-const ENGINES = sampleOf(diskEngines().filter((engine) => engine !== "rocksdb"));
+const ENGINES = takenInTurn(diskEngines().filter((engine) => engine !== "rocksdb"));
 
 describe.each(ENGINES)("with %s", (engine) => {
   test("a bad byte in a superseded revision costs only past revisions", async () => {

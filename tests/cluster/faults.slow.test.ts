@@ -1,9 +1,8 @@
-import { testSeed } from "@kvorum/base/testing";
+import { RELEASE_SCALE, scaled, testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { FAULTS } from "../support/cluster-faults.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { matrixText, runFaultRounds } from "../support/fault-rounds.ts";
-import { sampleSize } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 
 /**
@@ -14,7 +13,7 @@ import { testUnless } from "../support/skip.ts";
 
 const seed = testSeed();
 const kinds = Object.keys(FAULTS).length;
-const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? sampleSize({ whole: kinds, sample: 2 }));
+const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? scaled(Math.ceil(kinds / RELEASE_SCALE)));
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
 const SECONDS_PER_ROUND_MAX = 300;
 

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { isOfAllVersions } from "../support/auth-before-37.ts";
 import {
@@ -19,9 +19,9 @@ import { testUnless } from "../support/skip.ts";
 
 /**
  * The same random requests about users, roles and keys, made by the same users, to a Kvorum node and
- * to a real etcd: every response and every refusal must be equal. KVORUM_AUTH_OPS sets how many.
+ * to a real etcd: every response and every refusal must be equal.
  */
-const OPS = Number(process.env.KVORUM_AUTH_OPS ?? 1_000);
+const OPS = scaled(1_000);
 const TEST_TIMEOUT_MS = 60_000 + OPS * 40;
 /** How likely a user without a token is to log in. */
 const LOGIN_PERCENT = 60;

@@ -17,9 +17,9 @@ import { diskEngines } from "../support/engines.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, put, range } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 import { deleteStore, flipValue, truncateAtValue } from "../support/store-damage.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** Real members whose stores are damaged, and who repair them from their peers. */
 
@@ -79,7 +79,7 @@ async function expectRepaired(cluster: TestCluster, members: ClusterMember[]): P
   await cluster.equalHash();
 }
 
-test.each(sampleOf(engines))(
+test.each(takenInTurn(engines))(
   "a member on %s repairs a corrupt and a truncated store from a peer, and stays the same member",
   (engine) => {
     const programs = [engine, "lmdb", "lmdb"].map(kvorumOn);

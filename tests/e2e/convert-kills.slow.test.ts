@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
-import { owned, scratchDirectory, testSeed } from "@kvorum/base/testing";
+import { owned, scaled, scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
@@ -13,10 +13,10 @@ import { diskEngines } from "../support/engines.ts";
 import { LoopDisk } from "../support/loop-disk.ts";
 import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
 
-/** Conversions between real engines that are cut off. KVORUM_CONVERT_ROUNDS=100 runs more of them. */
+/** Conversions between real engines that are cut off. */
 
 const UTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
-const ROUNDS = Number(process.env.KVORUM_CONVERT_ROUNDS ?? 6);
+const ROUNDS = scaled(2);
 const SEED = testSeed();
 const ENGINES = diskEngines();
 const [fileSystem] = powerFileSystems();

@@ -9,14 +9,14 @@ import { KillLoad } from "../support/kill-load.ts";
 import { type FileSystemName, LoopDisk, usableFileSystems } from "../support/loop-disk.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
 import { auth, deleteRange, kv, put, Rpc } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
 import { checkStore } from "../support/store-check.ts";
+import { takenInTurn } from "../support/turns.ts";
 import { WriteLedger } from "../support/write-ledger.ts";
 
 /**
  * A node whose disk another program fills ends, saying so, and goes on where it stopped once there
- * is space. If it sees that coming, it refuses puts; tests/sim/space.guard.test.ts covers that.
+ * is space. If it sees that coming, it refuses puts; tests/sim/space.slow.test.ts covers that.
  */
 
 const isRootOnLinux = process.platform === "linux" && process.getuid?.() === 0;
@@ -49,8 +49,8 @@ function useDisk(fileSystem: FileSystemName | "tmpfs" = "tmpfs"): string {
 }
 
 const usable = usableFileSystems("full disks");
-const fileSystems = sampleOf(["tmpfs" as const, ...usable], 2);
-const cases = sampleOf(["lmdb", "leveldb", "sqlite", "memory"]).flatMap((engine) =>
+const fileSystems = takenInTurn(["tmpfs" as const, ...usable], 2);
+const cases = takenInTurn(["lmdb", "leveldb", "sqlite", "memory"]).flatMap((engine) =>
   fileSystems.map((fileSystem) => [fileSystem, engine] as const),
 );
 
@@ -113,7 +113,7 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
   });
 });
 
-describe.each(sampleOf(["lmdb", "leveldb", "sqlite"]))(
+describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))(
   "half of a leader's snapshot that fills the disk",
   (engine) => {
     const disk = useDisk();

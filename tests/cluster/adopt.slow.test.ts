@@ -12,7 +12,7 @@ import {
 } from "../support/etcd-adoption.ts";
 import { checkLinearizability } from "../support/linearizability.ts";
 import { kv, maintenance, cluster as membership, put } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** Three members of the real etcd become Kvorum on their own directories, under writes. */
 
@@ -73,7 +73,7 @@ async function addAndRemoveLearner(cluster: TestCluster): Promise<void> {
   await settled(() => rpc.call(membership.memberRemove, { ID: member!.ID }));
 }
 
-for (const release of sampleOf(["3.7", "3.6"] as const)) {
+for (const release of takenInTurn(["3.7", "3.6"] as const)) {
   const etcd = etcdOf(release);
   etcd.test(
     `members of etcd ${release} are adopted one by one, and go back`,

@@ -25,7 +25,7 @@ import {
   startKvorum,
 } from "../support/processes.ts";
 import { maintenance, Rpc } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** A sole member changes between the real etcd and Kvorum, on one data directory. */
 
@@ -95,7 +95,7 @@ async function refusal(dataDir: string, args = [ADOPT]): Promise<string> {
   return node.log();
 }
 
-for (const engine of sampleOf(diskEngines())) {
+for (const engine of takenInTurn(diskEngines())) {
   etcd37.test(
     `a killed etcd with users and --wal-dir becomes ${engine}, is killed, and goes back`,
     async () => {

@@ -1,6 +1,6 @@
 import { etcdserverpb } from "@kvorum/api";
 import { createPrng, type Prng } from "@kvorum/base";
-import { testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import { addUsers, useUsers } from "../support/cluster-auth.ts";
@@ -15,10 +15,10 @@ import { testUnless } from "../support/skip.ts";
 
 /**
  * Members of Kvorum and of a real etcd in one cluster: each joins the other's, votes, leads and
- * hands over, and all hold the same after thousands of operations. KVORUM_MIXED_OPS sets how many.
+ * hands over, and all hold the same after thousands of operations.
  */
 
-const OPS = Number(process.env.KVORUM_MIXED_OPS ?? 3_000);
+const OPS = scaled(750);
 const PHASES = 5;
 const OPS_AT_ONCE = 16;
 const SECONDS_MIN = 180;

@@ -5,17 +5,17 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
-import { owned, testSeed } from "@kvorum/base/testing";
+import { owned, scaled, testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { ADOPT, convertToEtcd, etcdOf } from "../support/etcd-adoption.ts";
 import { launchKvorum, type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
 
-/** Kills with real engines and the real etcd. KVORUM_ADOPT_ROUNDS=100 runs more of them. */
+/** Kills with real engines and the real etcd. */
 
 const UTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
-const ROUNDS = Number(process.env.KVORUM_ADOPT_ROUNDS ?? 2);
+const ROUNDS = scaled(1);
 const SEED = testSeed();
 const ENGINES = diskEngines();
 const etcd = etcdOf("3.7");

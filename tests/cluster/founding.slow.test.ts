@@ -8,7 +8,7 @@ import { joinTiming } from "../../packages/server/src/replication/membership/joi
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 
 /**
- * Empty members beside a real backup and real directories. tests/sim/cluster-founding.guard.test.ts
+ * Empty members beside a real backup and real directories. tests/sim/cluster-founding.slow.test.ts
  * has the power losses and the partitions.
  */
 

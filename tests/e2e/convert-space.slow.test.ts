@@ -2,20 +2,20 @@ import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scaled, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { ADOPT, convertToEtcd, etcdOf, utl } from "../support/etcd-adoption.ts";
 import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
-import { sampleOf, sampleSize } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** At any free space, a conversion ends in a serving member, or is refused and does no harm. */
 
 const MEBIBYTE = 1024 * 1024;
 const AMPLE_MEBIBYTES = 256;
-const STEP_MEBIBYTES = sampleSize({ whole: 64, sample: 128 });
+const STEP_MEBIBYTES = Math.max(64, 128 / scaled(1));
 /** They fill the last WAL segment so far that a start reserves the next. */
 const VALUES = 20;
 
@@ -39,7 +39,10 @@ interface Scenario {
 const start = (program: string, member: Member) =>
   program === "etcd" ? startEtcd(etcd.path, member) : startKvorum(program, member);
 
-const [first, second = first, third = first] = sampleOf(diskEngines(), 3) as [string, ...string[]];
+const [first, second = first, third = first] = takenInTurn(diskEngines(), 3) as [
+  string,
+  ...string[],
+];
 
 const SCENARIOS: readonly Scenario[] = [
   {
@@ -130,7 +133,7 @@ const CASES = SCENARIOS.flatMap((scenario) =>
   (["everything", "only --wal-dir"] as const).map((holds) => ({ ...scenario, holds })),
 );
 
-test.each(sampleOf(CASES))(
+test.each(takenInTurn(CASES))(
   "$name, on a small disk that holds $holds",
   async ({ from, convert, holds }) => {
     const { layOut, ...disk } = smallDisk(await killedMember(from), holds);

@@ -12,8 +12,8 @@ import {
   startKvorum,
 } from "../support/processes.ts";
 import { deleteRange, kv, maintenance, put, Rpc, range } from "../support/rpc.ts";
-import { sampleOf } from "../support/sample.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** A snapshot of the real etcd, restored into each engine and served with the same hash. */
 
@@ -48,7 +48,7 @@ describe("a snapshot of the real etcd", () => {
   });
   afterAll(() => real?.stop());
 
-  for (const engine of sampleOf(["lmdb", "leveldb", "sqlite"])) {
+  for (const engine of takenInTurn(["lmdb", "leveldb", "sqlite"])) {
     needsEtcd(`is restored into ${engine} and served, hash for hash`, async () => {
       const dataDir = join(scratchDirectory("restored"), "data");
       const peer = "http://127.0.0.1:1";
