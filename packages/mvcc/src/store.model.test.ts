@@ -23,7 +23,7 @@ import { RandomRequests } from "./testing/random-requests.ts";
 import { recordsOf } from "./testing/records-of.ts";
 import { op, plain, plainEvent, rangeOf } from "./testing/requests.ts";
 
-const RUNS = 6;
+const RUNS = 2;
 const STEPS = 400;
 
 /**

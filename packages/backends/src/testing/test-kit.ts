@@ -1,7 +1,7 @@
 import { testEngine } from "@kvorum/conformance";
 import { expect, onTestFinished, test, vi } from "vitest";
 
-/** Many processes or megabytes each. check-engine.kit.test.ts runs them for shipped engines. */
+/** Many processes or megabytes each. check-engine.slow.test.ts runs them for shipped engines. */
 export const COSTLY = /^a (kill|power cut|trace|store that lacks) |^100 MB|leaks|without space/;
 
 /**

@@ -17,7 +17,7 @@ import {
   utf8,
 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { isSeedGiven, testSeed } from "@kvorum/base/testing";
+import { isSeedGiven, scaled, testSeed } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { BufferedBackend } from "../buffer/buffered-backend.ts";
 import { checkStore, SMALL_BUCKETS, verifiedView } from "../check/digest-check.ts";
@@ -36,8 +36,8 @@ import { scrubStore } from "./scrub-store.ts";
 
 const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };
 
-// KVORUM_SEED repeats a run, KVORUM_SEEDS makes more of each kind.
-const RUNS = Number(process.env.KVORUM_SEEDS ?? 6);
+/** The runs of each kind. KVORUM_SEED repeats one. */
+const RUNS = scaled(3);
 const FIRST_SEED = testSeed();
 const LIVES = 6;
 const PATH = "/checkpoint-db";

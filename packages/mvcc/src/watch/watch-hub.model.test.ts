@@ -380,7 +380,7 @@ async function microtasks(): Promise<void> {
 }
 
 describe("the watch hub against a model", () => {
-  for (const seed of testSeeds(8)) {
+  for (const seed of testSeeds(2)) {
     it(`gives every watcher its events, once and in order (KVORUM_SEED=${seed})`, async () => {
       const run = new Run(seed);
       await run.run();

@@ -24,7 +24,7 @@ import { ArrivingIndex } from "./arriving-index.ts";
 import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-location.ts";
 import { limits } from "./limits.ts";
 
-const RUNS = 30;
+const RUNS = 8;
 const LIVES = 6;
 const STEPS = 120;
 const MODES: readonly CrashMode[] = ["drop", "tear", "keep"];

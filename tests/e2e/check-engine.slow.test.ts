@@ -3,14 +3,15 @@ import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
+import { diskEngines } from "../support/engines.ts";
 import { takenInTurn } from "../support/turns.ts";
 
-/** The whole command, from the package. RocksDB's own test runs the same checks of the port. */
+/** The whole command, from the package. Each engine's own test has the kit's cheaper checks. */
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const EXAMPLES = ["./examples/bitcask-engine.mjs", "./examples/sqlite-engine.mjs"];
 
-test.each(takenInTurn(["lmdb", "leveldb", "sqlite", "memory", ...EXAMPLES]))(
+test.each(takenInTurn([...diskEngines(), "memory", ...EXAMPLES]))(
   "%s breaks no rule",
   async (engine) => {
     const scratch = scratchDirectory("check-engine");
@@ -26,5 +27,5 @@ test.each(takenInTurn(["lmdb", "leveldb", "sqlite", "memory", ...EXAMPLES]))(
     expect(output).toMatch(isStrict ? /^PASSED: /m : /^(PASSED|INCOMPLETE): /m);
     expect(readdirSync(scratch)).toEqual([]);
   },
-  900_000,
+  1_800_000,
 );
