@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
+import { RELEASE_SCALE, scaled, scratchDirectory } from "@kvorum/base/testing";
 import { expect, type TestContext, test } from "vitest";
 import { superviseChecks } from "../check/supervisor.ts";
 import { type RuleResult, verdictText } from "../check/verdict.ts";
