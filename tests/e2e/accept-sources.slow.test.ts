@@ -12,10 +12,10 @@ import { watched } from "../../packages/server/src/operations/convert/testing/wa
 import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.ts";
 import { salvageDataDir } from "../../packages/server/src/operations/salvage/index.ts";
 import { etcdOf } from "../support/etcd-adoption.ts";
+import { onceEach } from "../support/once-each.ts";
 import { findRestorer } from "../support/processes.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
 import { deleteStore, flipValue, storeOf } from "../support/store-damage.ts";
-import { takenInTurn } from "../support/turns.ts";
 
 /** Which sources a repair and a salvage believe, and which store they take for the newest. */
 
@@ -34,10 +34,12 @@ async function stateOf(client: Client) {
 }
 
 /** Writes so much that the indexes of the earlier cluster's snapshots lie within the WAL. */
-function fill(member: SoleMember) {
+function fill(member: SoleMember, saves: { before?: string; after?: string } = {}) {
   return member.with(async (client) => {
+    if (saves.before) await member.saveSnapshot(client, saves.before);
     await client.kv.put("marked", MARK);
     await putMany(client, "new", 20);
+    if (saves.after) await member.saveSnapshot(client, saves.after);
     return stateOf(client);
   });
 }
@@ -45,11 +47,15 @@ function fill(member: SoleMember) {
 const started = (member: SoleMember) => member.with(stateOf, { flags: { "auto-repair": false } });
 const walOf = (dataDir: string) => join(dataDir, "member", "wal");
 
-/** Loses the store, and has each tool rebuild it from founding.db. */
+/** Loses the store, and has each tool rebuild it from founding.db, which no other can replace. */
 async function expectRebuilt(member: SoleMember): Promise<void> {
   const expected = await fill(member);
   const founding = member.path("founding.db");
   deleteStore(member.dataDir);
+  for (const name of ["earlier.db", "later.db"]) {
+    const { err } = await member.accept("--force", "--from", member.path(name));
+    expect(err).toContain(`${name} is of another history`);
+  }
   const repaired = await member.repair("--snapshot", founding);
   expect(repaired.out, repaired.err).toContain("the WAL's history began with");
   expect(await started(member)).toEqual(expected);
@@ -65,23 +71,45 @@ async function expectRefused(member: SoleMember, name: string, reason: RegExp): 
   expect((await member.accept("--from", path, "--force")).err).toMatch(reason);
 }
 
-test.each(takenInTurn([[[]], [["--bump-revision=0"]], [BUMP]]))(
-  "the snapshot of a restore with %j and the WAL make the whole store",
-  async (flags: string[]) => {
-    const work = async (client: Client) => {
-      await putMany(client, "old", 3);
-      await client.kv.put("old/0", "", { lease: (await client.lease.grant(1_000)).ID });
-      await client.auth.userAdd("ann", "her password");
-    };
-    await expectRebuilt(await new SoleMember("lmdb").restore(work, { flags }));
-  },
-);
-
-testWithEtcd("so do a snapshot of etcd and the WAL that etcdutl has begun", async () => {
-  const options = { etcd, etcdutl: findRestorer(etcd), flags: takenInTurn([[], BUMP]).at(-1)! };
+/** A stopped cluster with founding.db, and with a snapshot from before and from after that. */
+const earlierCluster = onceEach(async (program: "Kvorum" | "etcd") => {
   const member = new SoleMember("lmdb");
-  await expectRebuilt(await member.restore((client) => putMany(client, "old", 9), options));
+  const work = async (client: Client) => {
+    await putMany(client, "old", 3);
+    await member.saveSnapshot(client, "earlier.db");
+    await client.kv.put("old/0", "", { lease: (await client.lease.grant(1_000)).ID });
+    await client.auth.userAdd("ann", "her password");
+  };
+  const later = async (client: Client) => {
+    await client.kv.put("old/1", "written after the snapshot");
+    await member.saveSnapshot(client, "later.db");
+  };
+  await member.precede(work, { later, ...(program === "etcd" && { etcd }) });
+  return member;
 });
+
+const restored = async () => (await earlierCluster("Kvorum")).clone().found();
+
+const RESTORES = [
+  ["Kvorum", "kvorumutl", []],
+  ["Kvorum", "kvorumutl", ["--bump-revision=0"]],
+  ["Kvorum", "kvorumutl", BUMP],
+  ["etcd", "kvorumutl", []],
+  ["etcd", "kvorumutl", ["--bump-revision=0"]],
+  ["etcd", "etcdutl", []],
+  ["etcd", "etcdutl", BUMP],
+] as const;
+
+for (const [program, tool, flags] of RESTORES) {
+  (program === "etcd" ? testWithEtcd : test)(
+    `only the snapshot of ${program} that ${tool} has restored with [${flags}] makes the whole store`,
+    async () => {
+      const member = (await earlierCluster(program)).clone();
+      await member.found({ flags, ...(tool === "etcdutl" && { etcdutl: findRestorer(etcd) }) });
+      await expectRebuilt(member);
+    },
+  );
+}
 
 testWithEtcd("etcd's other snapshots are refused, although their indexes fit the WAL", async () => {
   const member = new SoleMember("lmdb");
@@ -140,11 +168,10 @@ testWithEtcd("a snapshot that nothing proves or refutes is never the whole truth
 });
 
 test("an older source doesn't replace newer data that the WAL has lost", async () => {
-  const member = await new SoleMember("lmdb").restore((client) => putMany(client, "old", 3));
+  const member = await restored();
   await member.with((client) => member.saveSnapshot(client, "older.db"));
   const older = member.copyTo("older");
-  const { marked: _, ...intact } = (await fill(member)).values;
-  await member.with((client) => member.saveSnapshot(client, "newer.db"));
+  const { marked: _, ...intact } = (await fill(member, { after: "newer.db" })).values;
   rmSync(walOf(member.dataDir), { recursive: true });
   renameSync(walOf(older), walOf(member.dataDir));
   member.copyTo("seed");
@@ -162,9 +189,8 @@ test("an older source doesn't replace newer data that the WAL has lost", async (
 });
 
 test("an older source doesn't replace a store that has lost its index, if no WAL follows the source", async () => {
-  const member = await new SoleMember("lmdb").restore();
-  await member.with((client) => member.saveSnapshot(client, "older.db"));
-  const { values } = await fill(member);
+  const member = await restored();
+  const { values } = await fill(member, { before: "older.db" });
   const backend = await (await loadEngine("lmdb")).open({ directory: storeOf(member.dataDir) });
   const keys = ["consistent_index", "term"].map((key) => utf8(key));
   await backend.commit(keys.map((key) => ({ bucket: "meta", key, value: undefined })));
@@ -180,9 +206,8 @@ test("an older source doesn't replace a store that has lost its index, if no WAL
 });
 
 test("a salvage that loses nothing says so again after a kill at any rename", async () => {
-  const member = await new SoleMember("lmdb").restore();
-  const expected = await fill(member);
-  await member.with((client) => member.saveSnapshot(client, "own.db"));
+  const member = await restored();
+  const expected = await fill(member, { after: "own.db" });
   flipValue(member.dataDir, MARK);
   member.copyTo("seed");
   const reports = new Set<string>();

@@ -13,10 +13,11 @@ import { type Bucket, loadEngine } from "@kvorum/backends";
 import { utf8 } from "@kvorum/base";
 import { type Client, compare, op } from "@kvorum/client";
 import { encodeRevisionKey } from "@kvorum/mvcc";
-import { describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { eventually } from "../support/cluster.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
+import { onceEach } from "../support/once-each.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 import { takenInTurn } from "../support/turns.ts";
@@ -34,7 +35,7 @@ async function lose({ engine, dataDir }: SoleMember, bucket: Bucket, key: Uint8A
 }
 
 /** Revisions 2 to 5. "a" is from before the restore, so that the WAL doesn't have it. */
-async function seeded(engine = "lmdb"): Promise<SoleMember> {
+async function seed(engine: string): Promise<SoleMember> {
   const member = await new SoleMember(engine).restore(({ kv }) => kv.put("a", mark("a")));
   await member.with(async ({ kv }) => {
     await kv.put("config", mark("old"));
@@ -45,6 +46,8 @@ async function seeded(engine = "lmdb"): Promise<SoleMember> {
   await member.values();
   return member;
 }
+const original = onceEach(seed);
+const seeded = async (engine = "lmdb") => (await original(engine)).clone();
 const ALL = { a: text("a"), config: text("new"), z: text("z") };
 
 /** Runs `work`, and leaves its writes in the WAL alone, as a kill can. */
@@ -144,7 +147,7 @@ describe.each(ENGINES)("with %s", (engine) => {
 });
 
 test("an engine module is read around its damage", async () => {
-  const member = await seeded(resolve("examples/sqlite-engine.mjs"));
+  const member = await seed(resolve("examples/sqlite-engine.mjs"));
   flipValue(member.dataDir, mark("old"));
   expect(await member.accept("--force")).toMatchObject({ code: 0, err: "" });
   expect(await member.values()).toEqual(ALL);
@@ -207,7 +210,7 @@ test("a loss needs --force beside other members, which it leaves behind", async 
 });
 
 test("a snapshot stands in for a lost store, but not one of another history", async () => {
-  const [member, stranger] = [await seeded(), await seeded()];
+  const [member, stranger] = [await seeded(), await seed("lmdb")];
   await stranger.with((client) => stranger.saveSnapshot(client, "other.db"));
   await member.with(async (client) => {
     await member.saveSnapshot(client, "own.db");
@@ -240,18 +243,18 @@ test("a lost lease is granted again, so that its keys still expire", async () =>
 });
 
 describe("authentication", () => {
-  async function withAuthentication(): Promise<SoleMember> {
-    const member = await seeded();
-    await member.with(async ({ auth }) => {
+  let secured: SoleMember;
+  beforeAll(async () => {
+    secured = await seeded();
+    await secured.with(async ({ auth }) => {
       await auth.userAdd(ROOT.username, ROOT.password);
       await auth.userGrantRole("root", "root");
       await auth.enable();
     });
-    return member;
-  }
+  });
 
   test("stays on if the record that says so is damaged", async () => {
-    const member = await withAuthentication();
+    const member = secured.clone();
     flipValue(member.dataDir, utf8("authEnabled"));
     expect((await member.accept()).code).toBe(1);
     expect((await member.accept("--force")).out).toContain("may have been on, so it is on");
@@ -260,7 +263,7 @@ describe("authentication", () => {
   });
 
   test("gets its lost root back from a source, or else with a new password", async () => {
-    const member = await withAuthentication();
+    const member = secured.clone();
     const intact = member.copyTo("intact");
     await lose(member, "authUsers", utf8("root"));
     expect((await member.accept("--from", intact, "--dry-run")).out).toContain(
@@ -279,7 +282,7 @@ describe("authentication", () => {
   }
 
   test("keeps only root if a revocation may be lost, and says how to add the others", async () => {
-    const member = await withAuthentication();
+    const member = secured.clone();
     const signedIn = { auth: ROOT };
     await member.with(async ({ auth }) => {
       await auth.roleAdd("app");
@@ -304,7 +307,7 @@ describe("authentication", () => {
   });
 
   test("keeps only root if a snapshot is used, and the damaged store is ahead of the WAL", async () => {
-    const member = await withAuthentication();
+    const member = secured.clone();
     await member.with((client) => member.saveSnapshot(client, "own.db"), { auth: ROOT });
     const [older, wal] = [member.copyTo("older"), join("member", "wal")];
     await member.with(({ auth }) => auth.userChangePassword("root", "newer"), { auth: ROOT });

@@ -1,6 +1,5 @@
 import { randomBytes } from "node:crypto";
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -21,6 +20,7 @@ import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/sr
 import { backupMetrics } from "../support/backup.ts";
 import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** The repair of a sole member: by its start, and by `kvorumutl repair`. */
@@ -100,8 +100,7 @@ async function backedUp(endpoint: string): Promise<void> {
 }
 
 function replaceDirectory(directory: string, copy: string): void {
-  rmSync(directory, { recursive: true, force: true });
-  cpSync(inRoot(copy), directory, { recursive: true });
+  copyDirectory(inRoot(copy), directory);
 }
 
 const evidence = () => readdirSync(inMember("")).filter((name) => name.startsWith("corrupt-"));
@@ -114,14 +113,17 @@ beforeAll(async () => {
 describe("a member whose WAL is complete", () => {
   let expected: Awaited<ReturnType<typeof stateOf>>;
 
-  beforeEach(async () => {
+  beforeAll(async () => {
     rmSync(dataDir, { recursive: true, force: true });
     expected = await withMember(async (client) => {
       await client.kv.put("marked", MARK);
       await putMany(client, "k", 30);
       return stateOf(client);
     });
+    copyDirectory(dataDir, inRoot("complete"));
   });
+
+  beforeEach(() => replaceDirectory(dataDir, "complete"));
 
   test("rebuilds its store, keeps the old one, and says so until later starts", async () => {
     flipValue(dataDir, MARK);
@@ -330,7 +332,7 @@ describe("a member whose WAL is complete", () => {
   });
 
   test("is not repaired if its WAL has lost entries that the store has", async () => {
-    cpSync(inMember("wal"), inRoot("old-wal"), { recursive: true });
+    copyDirectory(inMember("wal"), inRoot("old-wal"));
     await withMember((client) => putMany(client, "later", 3));
     replaceDirectory(inMember("wal"), "old-wal");
     flipValue(dataDir, MARK);
@@ -352,8 +354,8 @@ describe("a member whose first WAL segment is purged", () => {
       await backedUp(at);
       await saveSnapshot(client, "early.db");
     }, withBackup);
-    cpSync(storeOf(dataDir), inRoot("early-store"), { recursive: true });
-    cpSync(inRoot("archive"), inRoot("early-archive"), { recursive: true });
+    copyDirectory(storeOf(dataDir), inRoot("early-store"));
+    copyDirectory(inRoot("archive"), inRoot("early-archive"));
     expected = await withMember(async (client) => {
       const { kv, cluster, auth, lease } = client;
       // The archive has membership changes as empty entries, and the WAL will have lost these.
@@ -376,8 +378,8 @@ describe("a member whose first WAL segment is purged", () => {
       return stateOf(client);
     }, withBackup);
     rmSync(join(inMember("wal"), "0000000000000000-0000000000000000.wal"));
-    cpSync(dataDir, inRoot("purged"), { recursive: true });
-    cpSync(inRoot("archive"), inRoot("purged-archive"), { recursive: true });
+    copyDirectory(dataDir, inRoot("purged"));
+    copyDirectory(inRoot("archive"), inRoot("purged-archive"));
   });
 
   beforeEach(() => {

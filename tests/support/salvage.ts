@@ -1,11 +1,12 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { copyDirectory } from "./copy-directory.ts";
 import { startEtcd } from "./processes.ts";
 
 export interface StartOptions {
@@ -105,12 +106,14 @@ export class SoleMember {
     }
   }
 
-  /**
-   * Restores the member from founding.db, so that its WAL is no longer complete. That snapshot is
-   * of an earlier cluster, after `work`. The cluster then does `later`.
-   */
-  async restore(work: Work = async () => {}, options: RestoreOptions = {}): Promise<this> {
-    const { etcd, etcdutl, flags = ["--bump-revision=0"], later } = options;
+  /** Restores the member from a snapshot of an earlier cluster, so that its WAL is not complete. */
+  async restore(work: Work, options: RestoreOptions = {}): Promise<this> {
+    await this.precede(work, options);
+    return this.found(options);
+  }
+
+  /** Runs the earlier cluster, which saves founding.db between `work` and `later`. */
+  async precede(work: Work, { etcd, later }: RestoreOptions): Promise<void> {
     const live = async (client: Client) => {
       await work(client);
       await this.saveSnapshot(client, "founding.db");
@@ -118,6 +121,10 @@ export class SoleMember {
     };
     await (etcd === undefined ? this.with(live) : this.withEtcd(etcd, live));
     rmSync(this.dataDir, { recursive: true });
+  }
+
+  /** Creates the data directory from founding.db. */
+  async found({ etcdutl, flags = ["--bump-revision=0"] }: RestoreOptions = {}): Promise<this> {
     const args = ["snapshot", "restore", this.path("founding.db"), "--data-dir", this.dataDir];
     if (etcdutl !== undefined) execFileSync(etcdutl, [...args, ...flags], { stdio: "pipe" });
     else {
@@ -139,6 +146,13 @@ export class SoleMember {
     return this.path(name);
   }
 
+  /** A member with a copy of this one's data directory and snapshots. */
+  clone(): SoleMember {
+    const clone = new SoleMember(this.engine);
+    copyDirectory(this.#root, clone.#root);
+    return clone;
+  }
+
   resetTo(name: string): void {
     copyDataDir(this.path(name), this.dataDir);
   }
@@ -149,9 +163,7 @@ export async function valuesOf({ kv }: Client): Promise<Record<string, string>> 
   return Object.fromEntries(kvs.map(({ key, value }) => [`${key}`, value.toString("latin1")]));
 }
 
-/** Unlike Node, cp keeps the holes of a segment, which are most of its 64 MB. */
 function copyDataDir(from: string, to: string): void {
   rmSync(to, { recursive: true, force: true });
-  mkdirSync(to);
-  execFileSync("cp", ["-a", join(from, "member"), to]);
+  copyDirectory(join(from, "member"), join(to, "member"));
 }
