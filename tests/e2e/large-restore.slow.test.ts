@@ -12,6 +12,8 @@ const run = (tool: string, args: readonly string[]) =>
     fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url)),
     args,
   );
+/** A restore writes a checkpoint from 32 MiB on. */
+const MEBIBYTES = 40;
 const LEASE = 7n;
 const BUMP = 1_000_000_000;
 const KEYS = range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true });
@@ -36,8 +38,8 @@ test("the first start of a large store that was restored does not read it throug
   const before = await served(join(directory, "first"), async (rpc, { endpoint }) => {
     await rpc.call(lease.leaseGrant, { ID: LEASE, TTL: 3_600 });
     const value = Buffer.alloc(1 << 20, "v");
-    for (let i = 0; i < 260; i++)
-      await rpc.call(kv.put, put({ key: Buffer.from(`k${i % 50}`), value }));
+    for (let i = 0; i < MEBIBYTES; i++)
+      await rpc.call(kv.put, put({ key: Buffer.from(`k${i % 20}`), value }));
     await rpc.call(kv.put, put({ key: Buffer.from("leased"), lease: LEASE }));
     await rpc.call(kv.deleteRange, deleteRange({ key: Buffer.from("k7") }));
     await run("kvorumctl", ["--endpoints", endpoint, "snapshot", "save", file]);
