@@ -1,4 +1,6 @@
+import { availableParallelism } from "node:os";
 import { MessageChannel, receiveMessageOnPort, type Worker } from "node:worker_threads";
+import { nodeClock } from "../clock.ts";
 import { startThread } from "../threads.ts";
 import {
   type Call,
@@ -9,10 +11,19 @@ import {
   State,
 } from "./protocol.ts";
 
+/**
+ * If writes take less time than this, the event loop keeps turning until each is done, instead of
+ * sleeping. Source: with syncs of 0.2 ms, a lone put took 16 % less time and 0.15 ms more CPU time.
+ */
+const POLL_MS = 0.5;
+
 /** The event loop's side of one IO thread. Each request must settle before the next is made. */
 export class IoThread {
   readonly #shared: IoThreadData;
   readonly #worker: Worker;
+  /** On one core, polling would only keep the thread from running. */
+  readonly #mayPoll = availableParallelism() > 1;
+  #wasWriteQuick = false;
   #cause: Error | undefined;
 
   /** @throws Error as `startThread` does */
@@ -56,29 +67,45 @@ export class IoThread {
   }
 
   /** Writes the first `length` of `bytes`, all of them. */
-  write(at: { descriptor: number; length: number; position: number }): Promise<unknown> {
+  async write(at: { descriptor: number; length: number; position: number }): Promise<void> {
     const { write } = this.#shared;
     write[0] = at.descriptor;
     write[1] = at.length;
     write[2] = at.position;
-    return this.#request(State.Write);
+    const untilMs = nodeClock.nowMs() + POLL_MS;
+    this.#request(State.Write);
+    if (this.#mayPoll && this.#wasWriteQuick) await this.#poll(untilMs);
+    await this.#outcomeOf(State.Write);
+    this.#wasWriteQuick = nodeClock.nowMs() < untilMs;
   }
 
   call(call: Call): Promise<unknown> {
     const transfer: ArrayBuffer[] = [];
     const args = call.args.map((argument) => detached(argument, transfer));
     this.#shared.port.postMessage({ ...call, args }, transfer);
-    return this.#request(State.Call);
+    this.#request(State.Call);
+    return this.#outcomeOf(State.Call);
   }
 
   end(): void {
     void this.#worker.terminate();
   }
 
-  #request(kind: number): Promise<unknown> {
+  #request(kind: number): void {
     Atomics.compareExchange(this.#shared.state, 0, State.Idle, kind);
     Atomics.notify(this.#shared.state, 0);
-    return this.#outcomeOf(kind);
+  }
+
+  /** Resolves when the write is done, or at `untilMs`. The host's callbacks run meanwhile. */
+  #poll(untilMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const look = () => {
+        const isWriting = Atomics.load(this.#shared.state, 0) === State.Write;
+        if (isWriting && nodeClock.nowMs() < untilMs) nodeClock.soon(look);
+        else resolve();
+      };
+      nodeClock.soon(look);
+    });
   }
 
   /** @throws the call's error; Error "EIO" if the thread has ended, so that its effect is unknown */

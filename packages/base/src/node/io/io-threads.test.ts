@@ -1,12 +1,14 @@
 import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, statSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type { Worker } from "node:worker_threads";
 import { gunzipSync } from "node:zlib";
-import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { fileSystemSuite } from "../../sim/test-file-system.ts";
 import { scratchDirectory } from "../../testing/index.ts";
+import { nodeClock } from "../clock.ts";
 import { nodeFileSystem } from "../file-system.ts";
 import { loadFallocate } from "../native-calls.ts";
 import { fallocate, open, zlibCall } from "./blocking-calls.ts";
@@ -17,6 +19,9 @@ const base = scratchDirectory("io");
 const workers = new Set<Worker>();
 const note = (worker: Worker) => workers.add(worker.once("exit", () => workers.delete(worker)));
 let release: () => void;
+const hasOneCore = availableParallelism() === 1;
+if (hasOneCore) console.log("skipped: polling for writes, which needs two cores");
+const testUnlessOneCore = test.skipIf(hasOneCore);
 
 beforeAll(() => {
   process.on("worker", note);
@@ -58,6 +63,29 @@ test("a failed write or sync has the system's code, and the next call its own re
   const pipe = await open(makePipe("unsyncable"), "r+");
   onTestFinished(() => pipe.close());
   await expect(pipe.datasync()).rejects.toMatchObject({ syscall: "fdatasync" });
+});
+
+testUnlessOneCore("the event loop polls for a write only after a quick one", async () => {
+  const file = await nodeFileSystem.open(join(base, "polled"), "create");
+  const readOnly = await nodeFileSystem.open(file.path, "read");
+  const soon = vi.spyOn(nodeClock, "soon");
+  let [nowMs, stepMs] = [0, 0];
+  vi.spyOn(nodeClock, "nowMs").mockImplementation(() => (nowMs += stepMs));
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await Promise.all([file.close(), readOnly.close()]);
+  });
+  const turnsOf = async (text: string, position: number) => {
+    soon.mockClear();
+    await file.write(Buffer.from(text), position);
+    return soon.mock.calls.length;
+  };
+  await turnsOf("a", 0);
+  expect(await turnsOf("b", 1)).toBeGreaterThan(0);
+  await expect(readOnly.write(Buffer.of(1), 0)).rejects.toMatchObject({ code: "EBADF" });
+  stepMs = 1;
+  expect([await turnsOf("c", 2), await turnsOf("d", 3)]).toEqual([1, 0]);
+  expect(readFileSync(file.path, "utf8")).toBe("abcd");
 });
 
 test("a failed removal has the system's code", async () => {
