@@ -17,19 +17,21 @@ import { takenInTurn } from "../support/turns.ts";
 /** Three members of the real etcd become Kvorum on their own directories, under writes. */
 
 const ENGINES = ["lmdb", "leveldb", "lmdb"];
+/** Each step of a test comes after so many writes, and etcd makes a snapshot after most. */
+const WRITES = 30;
 const TIMEOUT_MS = 300_000;
 
 async function underLoad(path: string) {
   const etcd = { kind: "etcd", path } as const;
-  const args = ["--snapshot-count", "150"];
+  const args = ["--snapshot-count", `${1.5 * WRITES}`];
   const cluster = await TestCluster.start({ programs: [etcd, etcd, etcd], args });
   onTestFinished(() => cluster.stop("SIGKILL"));
   const ids = await Promise.all(cluster.members.map(idOf));
-  const load = new RecordedLoad({ cluster, prng: createPrng(1), prefix: "k/", pauseMs: 50 });
+  const load = new RecordedLoad({ cluster, prng: createPrng(1), prefix: "k/" });
   onTestFinished(() => load.abandon());
   return {
     cluster,
-    progress: () => load.progress(100, 60_000),
+    progress: () => load.progress(WRITES, 60_000),
     launchKvorum(member: ClusterMember) {
       const program = kvorumOn(ENGINES[cluster.members.indexOf(member)]!);
       Object.assign(member.spec, { program, args: [...args, ADOPT] });

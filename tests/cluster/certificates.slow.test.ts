@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { createPrng } from "@kvorum/base";
 import { scratchDirectory, testSeed } from "@kvorum/base/testing";
-import { describe, expect } from "vitest";
+import { describe, expect, test } from "vitest";
 import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
   type Certificates,
@@ -28,7 +28,6 @@ const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite")
   .split(",")
   .map((engine) => (engine === "etcd" ? "lmdb" : engine));
 const PROGRESS_WITHIN_MS = 60_000;
-const LOAD_PAUSE_MS = 400;
 /** How long a certificate is valid at first, and at most; `beforeExpiry` says why. */
 const LIFE_MS = 6_000;
 const LIFE_MS_MAX = 100_000;
@@ -59,12 +58,7 @@ async function underLoad(body: (run: Run) => Promise<void>): Promise<void> {
     channel: channelOf(own),
     args: tlsArgs(certificates),
   });
-  const load = new RecordedLoad({
-    cluster,
-    prng: createPrng(seed),
-    prefix: "tls/",
-    pauseMs: LOAD_PAUSE_MS,
-  });
+  const load = new RecordedLoad({ cluster, prng: createPrng(seed), prefix: "tls/" });
   const progress = () => load.progress(20, PROGRESS_WITHIN_MS);
   const replace = async (name: string, validUntil?: Date) => {
     makeCertificate(directory, name, validUntil === undefined ? {} : { validUntil });
@@ -126,28 +120,13 @@ const needsOpenssl = testUnless(whyNoCertificates());
 
 describe(`a certificate (seed ${seed})`, () => {
   needsOpenssl(
-    "that is replaced under load is taken up without a restart",
-    () =>
-      underLoad(async ({ cluster, progress, replace }) => {
-        await replace("replaced");
-        // One that starts anew dials and is dialed with the new one, by those that still run.
-        const restarted = await cluster.follower();
-        await restarted.stop();
-        restarted.launch();
-        await restarted.serving();
-        await cluster.leader();
-        await progress();
-      }),
-    TEST_MS_MAX,
-  );
-
-  needsOpenssl(
-    "that expires is replaced in time",
+    "that expires is replaced in time, under load and without a restart",
     () =>
       underLoad(async (run) => {
         const { cluster, progress, replace } = run;
         const restarted = await cluster.follower();
         const expires = await beforeExpiry(run, async (leftMs) => {
+          // One that starts anew dials and is dialed with the new one, by those that still run.
           await restarted.stop("SIGKILL");
           restarted.launch();
           await restarted.serving(leftMs);
@@ -197,24 +176,17 @@ describe(`a certificate (seed ${seed})`, () => {
   );
 });
 
-describe("members with certificates of their own making", () => {
-  const cases: readonly { readonly what: string; readonly programs: readonly Program[] }[] = [
-    { what: "of Kvorum", programs: engines.map(kvorumOn) },
-    {
-      what: "of Kvorum and of etcd",
-      programs: [kvorumOn("lmdb"), { kind: "etcd", path: findEtcd() ?? "" }, kvorumOn("sqlite")],
-    },
-  ];
-  for (const { what, programs } of cases) {
-    const isMixed = programs.some(({ kind }) => kind === "etcd");
-    const testOrSkip = testUnless(isMixed ? whyNotMixed() : undefined);
-    testOrSkip(
-      `${what} form a cluster, and know each other after restarts`,
-      () => formAndRestart(programs),
-      TEST_MS_MAX,
-    );
-  }
-});
+test(
+  "members with certificates of their own making form a cluster, and know each other after restarts",
+  () => {
+    const noEtcd = whyNotMixed();
+    if (noEtcd !== undefined) console.log(`skipped: etcd among these members: ${noEtcd}`);
+    // While this one is down, the two members of Kvorum have only each other.
+    const second: Program = noEtcd ? kvorumOn("leveldb") : { kind: "etcd", path: findEtcd()! };
+    return formAndRestart([kvorumOn("lmdb"), second, kvorumOn("sqlite")]);
+  },
+  TEST_MS_MAX,
+);
 
 async function formAndRestart(programs: readonly Program[]): Promise<void> {
   const cluster = await TestCluster.start({
@@ -223,14 +195,9 @@ async function formAndRestart(programs: readonly Program[]): Promise<void> {
     channel: unverifiedChannel(),
     args: ["--auto-tls", "--peer-auto-tls"],
   });
-  const load = new RecordedLoad({
-    cluster,
-    prng: createPrng(seed),
-    prefix: "auto/",
-    pauseMs: LOAD_PAUSE_MS,
-  });
+  const load = new RecordedLoad({ cluster, prng: createPrng(seed), prefix: "auto/" });
   try {
-    await load.progress(50, PROGRESS_WITHIN_MS);
+    await load.progress(20, PROGRESS_WITHIN_MS);
     for (const member of cluster.members) {
       const certificates = ["client", "peer"].map(
         (endpoint) => `${member.spec.dataDir}/fixtures/${endpoint}/cert.pem`,

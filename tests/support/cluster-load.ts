@@ -2,6 +2,7 @@ import { etcdserverpb } from "@kvorum/api";
 import type { Prng } from "@kvorum/base";
 import type { TestCluster } from "./cluster.ts";
 import type { ClusterMember } from "./cluster-member.ts";
+import { Pace } from "./cluster-pace.ts";
 import type { HistoryEntry, RegisterOperation, RegisterValue } from "./linearizability.ts";
 import { kv, put, range } from "./rpc.ts";
 
@@ -10,7 +11,8 @@ const CLIENTS = 10;
 const KEYS = 8;
 /** Short, so that a client leaves a silent member soon. */
 const ATTEMPT_TIMEOUT_MS = 1_500;
-const PAUSE_AFTER_ERROR_MS = 20;
+const PAUSE_AFTER_ERROR_MS = 50;
+const PAUSE_MS = 1_000;
 /** One in this many requests goes to a random member. */
 const VISIT_EVERY = 30;
 
@@ -19,7 +21,7 @@ export interface LoadOptions {
   readonly prng: Prng;
   /** Before every key; nobody else writes below it. */
   readonly prefix: string;
-  /** A client's pause between requests, unless `progress` waits for writes; default: none. */
+  /** A client's pause between requests, unless `progress` waits for writes; default: 1 s. */
   readonly pauseMs?: number;
 }
 
@@ -32,15 +34,17 @@ export class RecordedLoad {
   /** Revisions of acknowledged writes, each of which must be its own. */
   readonly #revisions = new Map<number, string>();
   readonly #options: LoadOptions;
+  readonly #pace: Pace;
   readonly #clients: Promise<void>[];
   #count = 0;
+  #burstEnd = 0;
   #isStopped = false;
-  #awaited = 0;
   acknowledged = 0;
   unknown = 0;
 
   constructor(options: LoadOptions) {
     this.#options = options;
+    this.#pace = new Pace(options.pauseMs ?? PAUSE_MS);
     this.#clients = Array.from({ length: CLIENTS }, (_, client) => this.#run(client));
   }
 
@@ -51,20 +55,27 @@ export class RecordedLoad {
   /** Resolves once this many more writes are acknowledged. */
   async progress(writes: number, withinMs: number): Promise<void> {
     const goal = this.acknowledged + writes;
-    this.#awaited = goal;
     const deadline = Date.now() + withinMs;
-    while (this.acknowledged < goal) {
-      if (Date.now() > deadline) {
-        const missing = goal - this.acknowledged;
-        throw new Error(`${missing} of ${writes} writes were not made within ${withinMs} ms`);
+    await this.#pace.hurried(async () => {
+      while (this.acknowledged < goal) {
+        if (Date.now() > deadline) {
+          const missing = goal - this.acknowledged;
+          throw new Error(`${missing} of ${writes} writes were not made within ${withinMs} ms`);
+        }
+        await sleep(20);
       }
-      await sleep(10);
-    }
+    });
+  }
+
+  /** Sends so many requests without a pause, and doesn't wait for them. */
+  burst(requests: number): void {
+    this.#burstEnd = this.#count + requests;
+    this.#pace.wake();
   }
 
   /** Ends the clients, then reads every key through every member that runs. */
   async finish(): Promise<void> {
-    this.#isStopped = true;
+    this.abandon();
     await Promise.all(this.#clients);
     const members = this.#options.cluster.running();
     for (const [i, member] of members.entries()) {
@@ -82,10 +93,11 @@ export class RecordedLoad {
   /** Stops without a last look. */
   abandon(): void {
     this.#isStopped = true;
+    this.#pace.wake();
   }
 
   async #run(client: number): Promise<void> {
-    const { cluster, prng, pauseMs = 0 } = this.#options;
+    const { cluster, prng } = this.#options;
     let place = client;
     const seen = new Map<string, RegisterValue>();
     while (!this.#isStopped) {
@@ -96,12 +108,11 @@ export class RecordedLoad {
       const member = members[at % Math.max(1, members.length)];
       const key = this.keys[prng.below(KEYS)]!;
       const hasResponse = member !== undefined && (await this.#ask(client, member, key, seen));
-      if (hasResponse) {
-        if (pauseMs > 0 && this.acknowledged >= this.#awaited) await sleep(pauseMs);
-        continue;
+      if (!hasResponse) {
+        if (!isVisit) place++;
+        await sleep(PAUSE_AFTER_ERROR_MS);
       }
-      if (!isVisit) place++;
-      await sleep(PAUSE_AFTER_ERROR_MS);
+      if (!this.#isStopped && this.#count >= this.#burstEnd) await this.#pace.rest();
     }
   }
 

@@ -209,7 +209,9 @@ export async function idOf(member: ClusterMember): Promise<bigint> {
   return (await statusOf(member)).id;
 }
 
-const PAUSE_MS = 50;
+/** The pause between two questions grows, since each costs the members and the test some work. */
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 300;
 
 /**
  * Asks until the result is there. What is thrown meanwhile is the cause of the error in the end.
@@ -222,7 +224,7 @@ export async function eventually<Result>(
 ): Promise<Result> {
   const deadline = Date.now() + withinMs;
   let last: unknown;
-  for (;;) {
+  for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(1.3 * pauseMs, PAUSE_MS_MAX)) {
     try {
       const result = await ask();
       if (result !== undefined) return result;
@@ -233,7 +235,7 @@ export async function eventually<Result>(
     if (Date.now() > deadline) {
       throw new Error(`no ${what} within ${withinMs} ms: ${String(last)}`, { cause: last });
     }
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }
 
