@@ -1,12 +1,16 @@
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { setTimeout as delay } from "node:timers/promises";
+import { createPrng } from "@kvorum/base";
+import { scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { beforeAll, expect, onTestFinished, vi } from "vitest";
-import { backupMetrics } from "../support/backup.ts";
-import { destroyAndRestore } from "../support/backup-drill.ts";
+import { asRoot, backupMetrics, enableAuth } from "../support/backup.ts";
+import { archived, destroyAndRestore } from "../support/backup-drill.ts";
+import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { ctlAt } from "../support/on-call.ts";
 import { startKvorum } from "../support/processes.ts";
+import { kv, put, range } from "../support/rpc.ts";
 import { S3_ENV, type S3Server, startS3, whyNoS3 } from "../support/s3-server.ts";
 import { testUnless } from "../support/skip.ts";
 
@@ -58,3 +62,64 @@ testUnless(whyNoS3())("a destroyed cluster is restored from S3", { timeout: 600_
   const flags = [...s3Flags(), "--backup-key-file", keyFile];
   await destroyAndRestore(`s3://${s3.bucket}/prod/etcd`, flags, s3.setDown);
 });
+
+const KEYS = 200;
+const CLOSELY = { timeout: 120_000, interval: 5 };
+
+/** A line of the founder's log, and the longest time from it to the kill. */
+const STEPS = [
+  ["restoring from the backup", 300],
+  ["founding a cluster from the backup", 10],
+  ["Recovering from snapshot backend", 100],
+  ["hashing the restored data", 300],
+  ["admitted a member", 300],
+] as const;
+
+/** Three members lose their disks, and the one that restores the backup is killed at each step. */
+async function restoreDespiteKills(flags: readonly string[]): Promise<void> {
+  const prng = createPrng(testSeed());
+  const args = [...flags, "--restore-from-backup", "--strict-reconfig-check=false"];
+  const programs = ["lmdb", "leveldb", "sqlite"].map(kvorumOn);
+  const cluster = await TestCluster.create({ programs, args: [...args, "--bcrypt-cost=4"] });
+  onTestFinished(() => cluster.stop("SIGKILL"));
+  const { members } = cluster;
+  const urls = members.map(({ peerUrl }) => peerUrl).sort();
+  const founder = members.find(({ peerUrl }) => peerUrl === urls[0])!;
+  for (const member of members) member.launch({ join: urls.join() });
+  await Promise.all(members.map((member) => member.serving()));
+  await enableAuth(founder.rpc);
+  const call = await asRoot(founder.rpc);
+  const values = Array.from({ length: KEYS }, () => randomBytes(50_000));
+  await Promise.all(values.map((value, i) => call(kv.put, put({ key: keyOf(i), value }))));
+  await archived(cluster, KEYS + 1);
+
+  await cluster.stopProcesses("SIGKILL");
+  for (const member of members) member.wipe();
+  for (const member of members) member.launch();
+  for (const [i, [, spanMs]] of STEPS.entries()) {
+    // The last kill may have come after this step.
+    const isReached = () => STEPS.slice(i).some(([line]) => founder.log.includes(line));
+    await vi.waitUntil(() => isReached() || founder.log.includes("published local"), CLOSELY);
+    await delay(prng.below(spanMs));
+    await founder.stop("SIGKILL");
+    founder.launch();
+  }
+  for (const member of members) {
+    await expect
+      .poll(() => member.log, { timeout: CLOSELY.timeout })
+      .toContain("ready to serve client requests");
+    const all = range({ key: keyOf(0), rangeEnd: keyOf(KEYS), limit: 1 });
+    await expect(member.rpc.call(kv.range, all)).rejects.toThrow("user name is empty");
+    const { header, count, kvs } = await (await asRoot(member.rpc))(kv.range, all);
+    expect([count, values[0]!.equals(kvs[0]!.value)]).toEqual([KEYS, true]);
+    expect(header!.revision).toBeGreaterThan(1e12);
+  }
+}
+
+function keyOf(i: number): Buffer {
+  return Buffer.from(String(i).padStart(3, "0"));
+}
+
+testUnless(whyNoS3())("a restore from S3 outlasts kills", { timeout: 600_000 }, () =>
+  restoreDespiteKills(["--backup-url", `s3://${s3.bucket}/killed`, ...s3Flags()]),
+);

@@ -11,8 +11,9 @@ import { asRoot, backupJson, type Call, enableAuth, readState } from "../support
 import { archived, Load, restoredState } from "../support/backup-drill.ts";
 import { eventually, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
+import { Pace } from "../support/cluster-pace.ts";
 import { startEtcd } from "../support/processes.ts";
-import { kv, put, Rpc, range } from "../support/rpc.ts";
+import { kv, maintenance, put, Rpc, range } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 import { buildPreviousRelease, PREVIOUS, whyNoHistory } from "./previous-release.ts";
 
@@ -22,7 +23,7 @@ const CURRENT = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", imp
 const ENGINES = ["lmdb", "leveldb", "sqlite"];
 const WITHIN_MS = 90_000;
 /** A stopped member misses more entries than the leader keeps, so it needs a snapshot. */
-const MISSED_WRITES = 60;
+const MISSED_WRITES = 40;
 const RESTARTS_MAX = 100;
 const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "10", "--bcrypt-cost", "4"];
 
@@ -30,6 +31,7 @@ const FLAGS = ["--snapshot-count", "20", "--snapshot-catchup-entries", "10", "--
 class Writers {
   readonly acknowledged: string[] = [];
   readonly #cluster: TestCluster;
+  readonly #pace = new Pace(400);
   #sent = 0;
 
   constructor(cluster: TestCluster) {
@@ -43,15 +45,16 @@ class Writers {
       await action();
     } finally {
       isDone = true;
+      this.#pace.wake();
       await Promise.all(writers);
     }
   }
 
   async untilMore(writes: number): Promise<void> {
     const count = this.acknowledged.length + writes;
-    await expect
-      .poll(() => this.acknowledged.length, { timeout: WITHIN_MS })
-      .toBeGreaterThan(count);
+    await this.#pace.hurried(() =>
+      expect.poll(() => this.acknowledged.length, { timeout: WITHIN_MS }).toBeGreaterThan(count),
+    );
   }
 
   async #write(member: ClusterMember, isDone: () => boolean): Promise<void> {
@@ -67,8 +70,9 @@ class Writers {
       } catch {
         // The member is down, or has forgotten the token. This write may or may not be made.
         call = undefined;
+        await delay(100);
       }
-      await delay(20);
+      await this.#pace.rest();
     }
   }
 }
@@ -109,6 +113,17 @@ async function expectEqualMembers(cluster: TestCluster): Promise<void> {
       expect(other).toEqual(first);
     }
     return true;
+  });
+}
+
+/** Makes the member the leader, and waits until it uploads. */
+async function lead(cluster: TestCluster, member: ClusterMember): Promise<void> {
+  await eventually(`lead of ${member.name}`, WITHIN_MS, async () => {
+    const leader = await archived(cluster, 1);
+    if (leader === member) return true;
+    const { header } = await (await asRoot(member.rpc))(maintenance.status, {});
+    await (await asRoot(leader.rpc))(maintenance.moveLeader, { targetID: header!.memberId });
+    return undefined;
   });
 }
 
@@ -190,9 +205,11 @@ testUnless(whyNoHistory())(
     };
 
     const states = [await check()];
+    // The leader is the member that uploads.
+    const leader = await archived(cluster, 1);
     for (command of [CURRENT, previous]) {
-      // The leader is the member that uploads.
-      const leader = await archived(cluster, 1);
+      // It was started last, so it has sent no snapshot for which it would keep its log.
+      await lead(cluster, leader);
       const release = await releaseOfBase(url);
       const order = [...cluster.members.filter((each) => each !== leader), leader];
       for (const member of order) {

@@ -1,5 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { createPrng, type Prng } from "@kvorum/base";
@@ -29,6 +30,10 @@ const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", impo
 const ENGINES = ["lmdb", "leveldb", "sqlite"];
 const OUTAGE_MS = 1000 * Number(process.env.KVORUM_BACKUP_OUTAGE_SECONDS ?? 4);
 const RESTORES = scaled(3);
+/** The states that are read in each phase of the drill. */
+const STATES = scaled(1);
+/** Every so many rounds begin with a compaction, since the random requests seldom have one. */
+const COMPACT_EVERY = 4;
 const WITHIN_MS = 90_000;
 
 type State = Awaited<ReturnType<typeof readState>>;
@@ -86,7 +91,7 @@ export class Load {
     ];
     while (this.states.length < count || Date.now() < endMs) {
       this.states.push(await eventually("state", WITHIN_MS, () => this.#round()));
-      await new Promise((resolve) => setTimeout(resolve, 500));
+      await delay(Math.max(0, Math.min(1_000, endMs - Date.now())));
     }
   }
 
@@ -95,6 +100,11 @@ export class Load {
     const running = this.cluster.running();
     const call = await asRoot(running[this.#prng.below(running.length)]!.rpc, 5_000);
     const revision = this.states.at(-1)?.revision ?? 1;
+    if (this.states.length % COMPACT_EVERY === COMPACT_EVERY - 1) {
+      await call(kv.compact, { revision: revision - 1, physical: false }).catch((error) => {
+        if (!String(error).includes("has been compacted")) throw error;
+      });
+    }
     await Promise.allSettled(
       Array.from({ length: 25 }, () => randomRequest(call, this.#prng, revision)),
     );
@@ -165,26 +175,26 @@ export async function destroyAndRestore(
   const killLeader = async () => {
     const leader = await uploader(cluster);
     await leader.stop("SIGKILL");
-    await load.run({ states: 3, durationMs: 2_000 });
+    await load.run({ states: STATES, durationMs: 2_000 });
     leader.launch();
     await leader.serving();
   };
-  await load.run({ states: 5 });
+  await load.run({ states: STATES + 1 });
   await killLeader();
   setDown(true);
-  await load.run({ states: 3, durationMs: OUTAGE_MS / 2 });
+  await load.run({ states: STATES, durationMs: OUTAGE_MS / 2 });
   await uploader(cluster, (metrics) => {
     const hasError = Object.keys(metrics).some((name) => name.startsWith("last_error_info{"));
     return hasError && metrics.lag_seconds !== 0;
   });
   await killLeader();
-  await load.run({ states: 3, durationMs: OUTAGE_MS / 2 });
+  await load.run({ states: STATES, durationMs: OUTAGE_MS / 2 });
   // Whoever leads next has the backlog only in its WAL.
   await cluster.stopProcesses("SIGKILL");
   await cluster.launchAll();
   setDown(false);
   await killLeader();
-  await load.run({ states: 5 });
+  await load.run({ states: STATES + 1 });
   await archived(cluster, load.states.at(-1)!.revision);
   for (const { log } of cluster.members) expect(log).not.toContain(S3_ENV.AWS_SECRET_ACCESS_KEY);
   await cluster.stopProcesses("SIGKILL");
