@@ -1,13 +1,12 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
 import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { OVERFLOW_MEGABYTES, STALLING } from "../support/cluster-stalling.ts";
 import { keptAlive, kv, lease, put } from "../support/rpc.ts";
 
 /** Leases whose clients are at a follower, beside a leader that is not well. */
 
-const STALLING = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const TTL = 600;
 
 test("a renewal that was brought to a silent leader is served by the next", async () => {
@@ -26,7 +25,7 @@ test("a renewal that was brought to a silent leader is served by the next", asyn
 
 test("a lease that the leader has not applied yet is not called gone", async () => {
   const cluster = await TestCluster.start({
-    programs: Array(3).fill(kvorumOn(STALLING)),
+    programs: Array(3).fill(STALLING),
     // The leader must not give way meanwhile.
     args: ["--election-timeout", "5000"],
   });
@@ -36,7 +35,7 @@ test("a lease that the leader has not applied yet is not called gone", async () 
     writeFileSync(stall, "");
     // More than its write buffer takes.
     const large = put({ key: Buffer.from("large"), value: Buffer.alloc(1_000_000) });
-    for (let i = 0; i < 75; i++) await settled(() => rpc.call(kv.put, large));
+    for (let i = 0; i < OVERFLOW_MEGABYTES; i++) await settled(() => rpc.call(kv.put, large));
     const { ID } = await rpc.call(lease.leaseGrant, { ID: 0n, TTL });
     const asked = [keptAlive(rpc, ID), rpc.call(lease.leaseTimeToLive, { ID, keys: false })];
     setTimeout(() => rmSync(stall, { force: true }), 500);

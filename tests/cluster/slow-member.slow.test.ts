@@ -1,12 +1,11 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { idOf, settled, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
+import { OVERFLOW_MEGABYTES, STALLING } from "../support/cluster-stalling.ts";
 import { kv, lease, maintenance, put, range } from "../support/rpc.ts";
 
-const ENGINE = fileURLToPath(new URL("../support/stalling-engine.mjs", import.meta.url));
 const MB = 1_000_000;
 
 async function putLarge({ rpc }: ClusterMember, megabytes: number): Promise<void> {
@@ -34,7 +33,7 @@ async function residentBytes(member: ClusterMember): Promise<number> {
 test("a member whose engine stalls leaves its backlog in the log, and catches up from there", async () => {
   // With two members, both must acknowledge every entry.
   const cluster = await TestCluster.start({
-    programs: Array(2).fill(kvorumOn(ENGINE)),
+    programs: Array(2).fill(STALLING),
     args: ["--election-timeout", "3000"],
   });
   try {
@@ -49,15 +48,16 @@ test("a member whose engine stalls leaves its backlog in the log, and catches up
       }
     };
     writeFileSync(stall, "");
-    await putMegabytes(150);
+    await putMegabytes(60);
     const withFullBuffers = await residentBytes(slow);
-    await putMegabytes(300);
-    expect((await residentBytes(slow)) - withFullBuffers).toBeLessThan(150 * MB);
+    await putMegabytes(200);
+    expect((await residentBytes(slow)) - withFullBuffers).toBeLessThan(125 * MB);
     rmSync(stall);
     await cluster.equalHash();
 
     writeFileSync(stall, "");
-    await putMegabytes(120);
+    // More than the write buffer, the apply queue and the log keep in memory, at 16 MiB each.
+    await putMegabytes(60);
     expect(slow.log).not.toContain("applied snapshot");
     await slow.stop("SIGKILL");
     rmSync(stall);
@@ -73,7 +73,7 @@ test.each(["goes on", "is killed"])(
   "a member that installs a snapshot is part of the quorum, and has all when it %s",
   async (fate) => {
     const cluster = await TestCluster.start({
-      programs: Array(3).fill(kvorumOn(ENGINE)),
+      programs: Array(3).fill(STALLING),
       args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
     });
     try {
@@ -111,13 +111,13 @@ test.each(["goes on", "is killed"])(
 );
 
 test("a leader that applies nothing lets another lead, so that leases expire", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn(ENGINE)) });
+  const cluster = await TestCluster.start({ programs: Array(3).fill(STALLING) });
   try {
     const [stalled, other] = [await cluster.leader(), await cluster.follower()];
     const stall = join(stalled.spec.dataDir, "member", "stall");
     writeFileSync(stall, "");
     // More than its write buffer takes.
-    await putLarge(other, 75);
+    await putLarge(other, OVERFLOW_MEGABYTES);
     const { ID } = await settled(() => other.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 }));
     const key = Buffer.from("lock");
     await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
@@ -132,13 +132,13 @@ test("a leader that applies nothing lets another lead, so that leases expire", a
 }, 180_000);
 
 test("a leader that applies too slowly lets one lead that keeps pace", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn(ENGINE)) });
+  const cluster = await TestCluster.start({ programs: Array(3).fill(STALLING) });
   try {
     const leader = await cluster.leader();
     const [behind, fit] = await followersByConnection(cluster);
     for (const { spec } of [leader, behind])
       writeFileSync(join(spec.dataDir, "member", "slow"), "");
-    await putLarge(fit, 200);
+    await putLarge(fit, 2 * OVERFLOW_MEGABYTES);
     // On a busy machine the puts hardly outrun the slow engine, so it may take more of them.
     const logAfterPut = () => putLarge(fit, 1).then(() => leader.log);
     await expect.poll(logAfterPut).toContain("this leader applies entries too slowly");
@@ -152,12 +152,12 @@ test("a leader that applies too slowly lets one lead that keeps pace", async () 
 }, 180_000);
 
 test("a leader that stops hands over to the member that has applied most", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn(ENGINE)) });
+  const cluster = await TestCluster.start({ programs: Array(3).fill(STALLING) });
   try {
     const leader = await cluster.leader();
     const [behind, fit] = await followersByConnection(cluster);
     writeFileSync(join(behind.spec.dataDir, "member", "stall"), "");
-    await putLarge(fit, 100);
+    await putLarge(fit, OVERFLOW_MEGABYTES);
     await leader.stop();
     expect(await leaderKnownTo(fit)).toBe(await idOf(fit));
   } finally {

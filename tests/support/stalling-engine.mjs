@@ -1,7 +1,10 @@
 import { existsSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { loadEngine } from "@kvorum/backends";
+import { isBundled } from "../../scripts/package/state.mjs";
+
+// The sources would take longer to load than the rest of a start.
+const { loadEngine } = await import(isBundled() ? "../../dist/engine.js" : "@kvorum/backends");
 
 /** Below the five seconds after which a member counts as standing still. */
 const SLOW_COMMIT_MS = 2_500;
