@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { connect } from "node:http2";
-import { describe, expect, test } from "vitest";
+import { afterAll, describe, expect, test } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
 import type { Program } from "../support/cluster-member.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
@@ -17,26 +17,71 @@ import { writeThrough } from "../support/write-through.ts";
 const lmdb = kvorumOn("lmdb");
 const etcd: Program = { kind: "etcd", path: findEtcd() ?? "" };
 
-describe.each([
-  { name: "Kvorum", program: lmdb, whyNot: undefined },
-  { name: "etcd", program: etcd, whyNot: whyNotMixed() },
-])("with a leader of $name", ({ program, whyNot }) => {
-  testUnless(whyNot).each(["SIGTERM", "SIGKILL", "SIGSTOP"] as const)(
+const SIGNALS = ["SIGTERM", "SIGKILL", "SIGSTOP"] as const;
+
+/** One cluster for the tests of a suite. Each finds all members serving. */
+function sharedCluster(first: Program): () => Promise<TestCluster> {
+  let started: Promise<TestCluster> | undefined;
+  afterAll(async () => (await started)?.stop("SIGKILL"));
+  return async () => {
+    started ??= TestCluster.start({ programs: [first, lmdb, lmdb] });
+    const cluster = await started;
+    for (const member of cluster.members) if (!member.isRunning) member.launch();
+    await Promise.all(cluster.members.map((member) => member.serving()));
+    return cluster;
+  };
+}
+
+async function signalLeader(cluster: TestCluster, signal: NodeJS.Signals): Promise<void> {
+  const [first, ...others] = cluster.members;
+  const targetID = await idOf(first!);
+  await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
+  expect(await cluster.leader()).toBe(first);
+  try {
+    await writeThrough(others, async () => first!.signal(signal));
+  } finally {
+    await first!.stop("SIGKILL");
+  }
+}
+
+describe("with a leader of etcd", { timeout: 180_000 }, () => {
+  const whole = sharedCluster(etcd);
+
+  testUnless(whyNotMixed()).each(SIGNALS)(
     "no write at a follower fails or doubles at its %s",
-    async (signal) => {
-      const cluster = await TestCluster.start({ programs: [program, lmdb, lmdb] });
-      try {
-        const [first, ...others] = cluster.members;
-        const targetID = await idOf(first!);
-        await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
-        expect(await cluster.leader()).toBe(first);
-        await writeThrough(others, async () => first!.signal(signal));
-      } finally {
-        await cluster.stop("SIGKILL");
-      }
-    },
-    180_000,
+    async (signal) => signalLeader(await whole(), signal),
   );
+});
+
+describe("with a leader of Kvorum", { timeout: 180_000 }, () => {
+  const whole = sharedCluster(lmdb);
+
+  test.each(SIGNALS)("no write at a follower fails or doubles at its %s", async (signal) =>
+    signalLeader(await whole(), signal),
+  );
+
+  test("no write at any member fails or doubles while the leadership is moved", async () => {
+    const cluster = await whole();
+    await writeThrough(cluster.members, async () => {
+      for (let moves = 0; moves < 5; moves++) {
+        const targetID = await idOf(await cluster.follower());
+        await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
+      }
+    });
+  });
+
+  test("no write fails or doubles while the leadership is moved to a member that does not take it", async () => {
+    const cluster = await whole();
+    const [leader, gone] = [await cluster.leader(), await cluster.follower()];
+    const targetID = await idOf(gone);
+    await gone.stop("SIGKILL");
+    const others = cluster.members.filter((member) => member !== gone);
+    await writeThrough(others, () =>
+      expect(leader.rpc.call(maintenance.moveLeader, { targetID })).rejects.toThrow(
+        "took too long",
+      ),
+    );
+  });
 });
 
 test("a leader that stops hands over also behind a call that does not end", async () => {
@@ -52,37 +97,6 @@ test("a leader that stops hands over also behind a call that does not end", asyn
     await new Promise((resolve) => session.ping(resolve));
     await leader.stop();
     expect(leader.log).toContain("MsgTimeoutNow");
-  } finally {
-    await cluster.stop("SIGKILL");
-  }
-}, 180_000);
-
-test("no write at any member fails or doubles while the leadership is moved", async () => {
-  const cluster = await TestCluster.start({ programs: [lmdb, lmdb, lmdb] });
-  try {
-    await writeThrough(cluster.members, async () => {
-      for (let moves = 0; moves < 5; moves++) {
-        const targetID = await idOf(await cluster.follower());
-        await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
-      }
-    });
-  } finally {
-    await cluster.stop("SIGKILL");
-  }
-}, 180_000);
-
-test("no write fails or doubles while the leadership is moved to a member that does not take it", async () => {
-  const cluster = await TestCluster.start({ programs: [lmdb, lmdb, lmdb] });
-  try {
-    const [leader, gone] = [await cluster.leader(), await cluster.follower()];
-    const targetID = await idOf(gone);
-    await gone.stop("SIGKILL");
-    const others = cluster.members.filter((member) => member !== gone);
-    await writeThrough(others, () =>
-      expect(leader.rpc.call(maintenance.moveLeader, { targetID })).rejects.toThrow(
-        "took too long",
-      ),
-    );
   } finally {
     await cluster.stop("SIGKILL");
   }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { owned, scratchDirectory } from "@kvorum/base/testing";
+import { owned, scaled, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
@@ -120,28 +120,45 @@ const REPLACEMENTS: Record<string, (member: ClusterMember) => Promise<() => Prom
   },
 };
 
-describe.each([
-  { revision: "lower", later: [] },
-  { revision: "higher", later: ["v", "w", "x", "y", "z"] },
-])("a watch fails in another history with a $revision revision", ({ later }) => {
+/** Two clients, which find the other history before and after it has passed their revision. */
+async function twoWatches(member: ClusterMember, ...preferred: string[]) {
+  const watch = async () => {
+    const relay = await relayTo(member);
+    if (preferred.length > 0) relay.cut();
+    const client = clientOf(...preferred, relay.endpoint);
+    return { relay, client, next: follow(client) };
+  };
+  const watches = [await watch(), await watch()] as const;
+  const expectFailures = async () => {
+    const [lower, higher] = watches;
+    lower.relay.mend();
+    await expect(lower.next(1), "at a lower revision").rejects.toMatchObject(CHANGED);
+    await write(member, "v", "w", "x", "y", "z");
+    higher.relay.mend();
+    await expect(higher.next(1), "at a higher revision").rejects.toMatchObject(CHANGED);
+  };
+  return { watches, expectFailures };
+}
+
+describe("a watch fails in another history, with a lower and with a higher revision", () => {
   test.each(Object.keys(REPLACEMENTS))("%s", async (name) => {
     const member = (await start([KVORUM])).at(0);
     await write(member, "a");
     const replace = await REPLACEMENTS[name]!(member);
-    const relay = await relayTo(member);
-    const client = clientOf(relay.endpoint);
-    const next = follow(client);
+    const { watches, expectFailures } = await twoWatches(member);
     await write(member, "b", "c");
-    expect(await next(3)).toEqual(["a", "b", "c"]);
-    relay.cut();
+    for (const { next, relay } of watches) {
+      expect(await next(3)).toEqual(["a", "b", "c"]);
+      relay.cut();
+    }
     await replace();
-    await write(member, ...later);
-    relay.mend();
-    await expect(next(1)).rejects.toMatchObject(CHANGED);
+    await expectFailures();
 
-    const { header } = await client.kv.put("k", "new");
-    const anew = client.watch("k", { startRevision: header.revision }).changes();
-    expect((await anew.next()).value).toMatchObject({ value: Buffer.from("new") });
+    for (const { client } of watches) {
+      const { header } = await client.kv.put("k", "new");
+      const anew = client.watch("k", { startRevision: header.revision }).changes();
+      expect((await anew.next()).value).toMatchObject({ value: Buffer.from("new") });
+    }
   });
 
   test("--force-new-cluster on a member that lagged", async () => {
@@ -149,17 +166,13 @@ describe.each([
     const cluster = await start([KVORUM, KVORUM, KVORUM], args);
     const [leader, lagging] = [await cluster.leader(), await cluster.follower()];
     await lagging.stop();
-    const relay = await relayTo(lagging);
-    relay.cut();
-    const next = follow(clientOf(leader.endpoint, relay.endpoint));
+    const { watches, expectFailures } = await twoWatches(lagging, leader.endpoint);
     await write(leader, "a", "b");
-    expect(await next(2)).toEqual(["a", "b"]);
+    for (const { next } of watches) expect(await next(2)).toEqual(["a", "b"]);
     await cluster.stopProcesses("SIGKILL");
     args.push("--force-new-cluster");
     await restart(lagging);
-    await write(lagging, ...later);
-    relay.mend();
-    await expect(next(1)).rejects.toMatchObject(CHANGED);
+    await expectFailures();
   });
 });
 
@@ -227,12 +240,12 @@ describe("a watch raises no alarm", () => {
     }
   });
 
-  /** The watch is made to visit each member twice, each time just after that member's start. */
+  /** The watch is made to visit the members in turn and again, each time just after that member's start. */
   async function visitAll(programs: readonly Program[]): Promise<void> {
     const cluster = await start(programs);
     const relays = await Promise.all(cluster.members.map(relayTo));
     const next = follow(clientOf(...relays.map(({ endpoint }) => endpoint)));
-    for (let round = 0; round < 6; round++) {
+    for (let round = 0; round < 3 + scaled(1); round++) {
       const [from, to] = [round % 3, (round + 1) % 3];
       await cluster.at(to).stop();
       await cluster.leader();

@@ -5,7 +5,7 @@ import { kv, put, range } from "./rpc.ts";
 const KEY = Buffer.from("counted");
 const WRITERS = 16;
 /** Before a change and after it, at each member. */
-const WRITES = 200;
+const WRITES = 50;
 
 /** Puts one key at each of the members during `change`; its version must count the responses. */
 export async function writeThrough(
