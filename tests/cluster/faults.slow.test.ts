@@ -1,4 +1,4 @@
-import { RELEASE_SCALE, scaled, testSeed } from "@kvorum/base/testing";
+import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { FAULTS } from "../support/cluster-faults.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
@@ -13,7 +13,11 @@ import { testUnless } from "../support/skip.ts";
 
 const seed = testSeed();
 const kinds = Object.keys(FAULTS).length;
-const rounds = Number(process.env.KVORUM_FAULT_ROUNDS ?? scaled(Math.ceil(kinds / RELEASE_SCALE)));
+const askedRounds = process.env.KVORUM_FAULT_ROUNDS;
+/** Each kind has a round at any scale, and two in a release's check. */
+const rounds = Number(askedRounds ?? kinds * Math.ceil(scaled(1) / 2));
+/** The script's rounds have the machine to themselves. */
+const pauseMs = askedRounds === undefined ? 500 : 0;
 const engines = (process.env.KVORUM_FAULT_BACKENDS ?? "lmdb,leveldb,sqlite").split(",");
 const SECONDS_PER_ROUND_MAX = 300;
 
@@ -25,7 +29,7 @@ test(
     const onRound = (line: string) => console.log(line);
     const matrix: Parameters<typeof runFaultRounds>[0]["matrix"] = new Map();
     try {
-      await runFaultRounds({ engines, rounds, seed, onRound, matrix });
+      await runFaultRounds({ engines, rounds, seed, pauseMs, onRound, matrix });
     } finally {
       console.log(matrixText(matrix, { engines, rounds, seed }));
     }

@@ -1,7 +1,7 @@
 import { createPrng, type Prng } from "@kvorum/base";
 import { kvorumOn, TestCluster } from "./cluster.ts";
 import { COMPACTION_ARGS, FAULTS, type FaultName } from "./cluster-faults.ts";
-import { RecordedLoad, sleep } from "./cluster-load.ts";
+import { RecordedLoad } from "./cluster-load.ts";
 import type { Program } from "./cluster-member.ts";
 import { PeerNetwork } from "./cluster-network.ts";
 import { checkLinearizability } from "./linearizability.ts";
@@ -12,7 +12,9 @@ const HEARTBEAT_MS = 50;
 const ELECTION_TIMEOUT_MS = 500;
 /** Between members, each way, in every other round: reads and appends overlap then. */
 const DELAY_MS_MAX = 10;
-const BEFORE_FAULT_MS_MAX = 400;
+const BEFORE_FAULT_WRITES_MAX = 20;
+/** They are under way while a fault picks its victim and strikes. */
+const BURST_REQUESTS = 60;
 const AFTER_FAULT_WRITES = 20;
 const AFTER_FAULT_WITHIN_MS = 60_000;
 
@@ -21,6 +23,8 @@ export interface FaultRoundsOptions {
   readonly engines: readonly string[];
   readonly rounds: number;
   readonly seed: number;
+  /** A client's pause between requests while no round waits for writes. */
+  readonly pauseMs: number;
   readonly onRound?: (line: string) => void;
   /** Filled round by round, so that it says what was done also when a round fails. */
   readonly matrix: Map<FaultName, FaultFigures>;
@@ -44,7 +48,7 @@ export type FaultMatrix = ReadonlyMap<FaultName, FaultFigures>;
  * @throws Error with engines, seed, round and fault; its cause says what was wrong
  */
 export async function runFaultRounds(options: FaultRoundsOptions): Promise<void> {
-  const { engines, rounds, seed, matrix } = options;
+  const { engines, rounds, seed, pauseMs, matrix } = options;
   const prng = createPrng(seed);
   const network = new PeerNetwork();
   const cluster = await TestCluster.start({
@@ -60,7 +64,7 @@ export async function runFaultRounds(options: FaultRoundsOptions): Promise<void>
     for (const [round, fault] of drawOrder(rounds, prng).entries()) {
       const start = Date.now();
       try {
-        await oneRound({ cluster, network, prng, matrix, earlier }, round, fault);
+        await oneRound({ cluster, network, prng, pauseMs, matrix, earlier }, round, fault);
       } catch (cause) {
         const where = `${engines.join(",")}, seed ${seed}, round ${round} (${fault})`;
         throw new Error(`${where}\n${logTails(cluster)}`, { cause });
@@ -94,18 +98,20 @@ interface Rounds {
   readonly cluster: TestCluster;
   readonly network: PeerNetwork;
   readonly prng: Prng;
+  readonly pauseMs: number;
   readonly matrix: Map<FaultName, FaultFigures>;
   /** What the keys of earlier rounds hold: nobody writes them any more. */
   readonly earlier: Map<string, string>;
 }
 
 async function oneRound(rounds: Rounds, round: number, fault: FaultName): Promise<void> {
-  const { cluster, network, prng, earlier } = rounds;
+  const { cluster, network, prng, pauseMs, earlier } = rounds;
   network.delayMs = round % 2 === 0 ? 0 : 1 + prng.below(DELAY_MS_MAX);
-  const load = new RecordedLoad({ cluster, prng, prefix: `r${round}/` });
+  const load = new RecordedLoad({ cluster, prng, prefix: `r${round}/`, pauseMs });
   let leaderMs: number | undefined;
   try {
-    await sleep(prng.below(BEFORE_FAULT_MS_MAX));
+    await load.progress(prng.below(BEFORE_FAULT_WRITES_MAX), AFTER_FAULT_WITHIN_MS);
+    load.burst(BURST_REQUESTS);
     leaderMs = await FAULTS[fault]({ cluster, network, load, prng });
     await cluster.leader();
     await load.progress(AFTER_FAULT_WRITES, AFTER_FAULT_WITHIN_MS);
