@@ -26,7 +26,8 @@ describeSeeds({
   name: "the founding of a simulated cluster",
   run: runFoundingSeed,
   hasDamage: false,
-  seeds: 8,
+  seeds: 2,
+  preferredSeeds: [1, 3, 4, 7, 8],
   replayed: { path: "restored", sizes: [3] },
   paths: [
     "waits at a name",

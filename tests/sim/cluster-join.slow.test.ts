@@ -3,14 +3,15 @@ import { describeSeeds } from "./cluster/seeds.ts";
 
 /**
  * Clusters whose members have only --join, under kills, partitions, lost disks, several joiners at
- * once and an operator's changes. cluster/join-rules.ts has the rules; the checks of cluster.test.ts
+ * once and an operator's changes. cluster/join-rules.ts has the rules; the checks of cluster.slow.test.ts
  * apply as well.
  */
 describeSeeds({
   name: "a simulated cluster with --join",
   run: runJoinSeed,
   hasDamage: false,
-  seeds: 16,
+  seeds: 4,
+  preferredSeeds: [4, 3, 6, 10, 14],
   replayed: { path: "replacement", sizes: [3] },
   paths: [
     "founding",

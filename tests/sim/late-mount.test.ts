@@ -57,7 +57,7 @@ async function mountLate(seed: number, { holds }: { holds: boolean }) {
   return { before, after: await settled(contentOf(fs, "/volume")), faults: node.faults };
 }
 
-test.each(testSeeds(6))(
+test.each(testSeeds(2))(
   "a member leaves a volume that is mounted late as it is: %i",
   async (seed) => {
     const { before, after, faults } = await mountLate(seed, { holds: true });

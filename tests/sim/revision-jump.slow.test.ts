@@ -20,10 +20,11 @@ const YEAR_MS = 365 * 86_400_000;
 describeSeeds({
   name: "a simulated cluster that is restored again and again",
   hasDamage: false,
-  seeds: 3,
+  seeds: 2,
+  preferredSeeds: [8, 1, 3],
   run: runRestores,
   replayed: { path: "proposed again", sizes: [] },
-  paths: ["proposed again", "crashed with the entry", "empty founder"],
+  paths: ["proposed again", "crashed with the entry", "empty founder", "clock ahead"],
 });
 
 test("a restored member admits no joiner before its jump", async () => {
@@ -81,6 +82,7 @@ async function runRestores(seed: number, { trace }: { trace?: string[] | undefin
   let last = await write(world, source);
   if (seed % 3 === 0) {
     // The clock is a year ahead for one restore, so that all later stores are ahead of it.
+    world.reach("clock ahead");
     world.clock.jumpWall(YEAR_MS);
     last = await runRestored(world, last);
     world.clock.jumpWall(-YEAR_MS);

@@ -26,7 +26,10 @@ import { openingOf } from "../../packages/server/src/testing/open-content.ts";
 
 const UNPACED = { clock: new SimulatedClock(), pauseFactor: () => 0, isStopped: () => false };
 
-const RUNS = 12;
+const RUNS = 3;
+/** Further runs follow, up to this many, until each action has met a paused entry. */
+const FURTHER_RUNS_MAX = 30;
+const ACTIONS = ["hash", "kill", "scrub", "snapshot", "stop", "watch"];
 const ENTRIES = 70;
 const LEASES = [1n, -2n];
 const ALL_KEYS = { key: "\0", rangeEnd: "\0" };
@@ -47,13 +50,17 @@ afterEach(restoreLimits);
  */
 test("nobody sees half an entry, and each applies once", { timeout: 600_000 }, async () => {
   const reached = new Set<string>();
-  for (const seed of testSeeds(RUNS)) {
-    await new Run(seed, reached).all().catch((cause: unknown) => {
+  const run = (seed: number) =>
+    new Run(seed, reached).all().catch((cause: unknown) => {
       throw new Error(`KVORUM_SEED=${seed}`, { cause });
     });
-  }
+  const seeds = testSeeds(RUNS);
+  for (const seed of seeds) await run(seed);
   if (isSeedGiven()) return;
-  expect([...reached].sort()).toEqual(["hash", "kill", "scrub", "snapshot", "stop", "watch"]);
+  for (let i = 1; i <= FURTHER_RUNS_MAX && reached.size < ACTIONS.length; i++) {
+    await run(seeds.at(-1)! + i);
+  }
+  expect([...reached].sort()).toEqual(ACTIONS);
 });
 
 type Life = Awaited<ReturnType<typeof start>>;

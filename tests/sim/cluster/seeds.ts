@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { zstdDecompressSync } from "node:zlib";
-import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
+import { isSeedGiven, scaled, testSeeds } from "@kvorum/base/testing";
 import { mvccLimits } from "@kvorum/mvcc";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { codecOf } from "../../../packages/backends/src/snapshot/recordstream/codings.ts";
@@ -15,6 +15,11 @@ export interface Suite extends Omit<SeedOptions, "trace"> {
   readonly run?: typeof runSeed;
   /** The number of seeds of the default run. */
   readonly seeds: number;
+  /**
+   * Seeds that reach the paths between them. The default run takes them first, which shortens its
+   * search. If a change of the product has made them miss a path, the search goes on with the others.
+   */
+  readonly preferredSeeds?: readonly number[];
   /** What the default run must reach; otherwise it would pass without testing these. */
   readonly paths: readonly string[];
   /** For each size, the first seed that reaches this path must replay exactly. */
@@ -29,8 +34,10 @@ export interface Suite extends Omit<SeedOptions, "trace"> {
  *   KVORUM_SEED=1000 KVORUM_SEEDS=2000   runs that many seeds, and prints the paths they reached
  */
 export function describeSeeds(suite: Suite): void {
-  const seeds = testSeeds(suite.seeds, { fixed: 1 });
   const isDefaultRun = !isSeedGiven() && !process.env.KVORUM_SEEDS;
+  const seeds = isDefaultRun
+    ? orderOf(suite).slice(0, scaled(suite.seeds))
+    : testSeeds(suite.seeds, { fixed: 1 });
   const runs = new Runs(suite);
 
   // Node's thread pool decompresses snapshots in real time, which no seed could replay.
@@ -75,6 +82,12 @@ export function describeSeeds(suite: Suite): void {
   });
 }
 
+/** The seeds in the order in which the default run takes them. */
+function orderOf({ seeds, preferredSeeds = [] }: Suite): number[] {
+  const length = Math.max(scaled(seeds), SEARCHED_SEEDS_MAX);
+  return [...new Set([...preferredSeeds, ...Array.from({ length }, (_, i) => i + 1)])];
+}
+
 /** The seeds that have passed, and what they have reached. */
 class Runs {
   readonly #suite: Suite;
@@ -97,7 +110,7 @@ class Runs {
 
   /** The first seed that reaches the path and is wanted. Seeds that have not run yet are checked. */
   async seedReaching(path: string, isWanted = (_: number) => true): Promise<number> {
-    for (let seed = 1; seed <= SEARCHED_SEEDS_MAX; seed++) {
+    for (const seed of orderOf(this.#suite).slice(0, SEARCHED_SEEDS_MAX)) {
       if (!isWanted(seed)) continue;
       if (!this.#reachedBySeed.has(seed)) {
         await this.check(seed).catch((cause) => {
@@ -106,7 +119,7 @@ class Runs {
       }
       if (this.#reachedBySeed.get(seed)!.has(path)) return seed;
     }
-    throw new Error(`no seed up to ${SEARCHED_SEEDS_MAX} reaches "${path}"`);
+    throw new Error(`none of ${SEARCHED_SEEDS_MAX} seeds reaches "${path}"`);
   }
 
   totals(): Record<string, number> {

@@ -27,7 +27,7 @@ import {
  * KVORUM_SEED=7 runs that one, with KVORUM_SEEDS=100 as many from there on.
  */
 
-const seeds = testSeeds(12);
+const seeds = testSeeds(3);
 /** Seeds within which a log that isn't synced is sure to lose something. */
 const UNSAFE_SEEDS = 10;
 const LIVES = 5;

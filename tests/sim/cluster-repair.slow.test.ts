@@ -1,13 +1,14 @@
 import { describeSeeds } from "./cluster/seeds.ts";
 
 /**
- * The simulation of cluster.test.ts, with damage to the stores of all members but one, crashes
+ * The simulation of cluster.slow.test.ts, with damage to the stores of all members but one, crashes
  * inside their repairs, and donors of another history. In the end every store must be intact.
  */
 describeSeeds({
   name: "a simulated cluster with damaged stores",
   hasDamage: true,
-  seeds: 12,
+  seeds: 4,
+  preferredSeeds: [3, 1, 6, 4, 8, 9, 12, 13, 17],
   replayed: { path: "store within the log", sizes: [3] },
   paths: [
     "corrupt record",

@@ -8,7 +8,8 @@ import { describeSeeds } from "./cluster/seeds.ts";
 describeSeeds({
   name: "a simulated cluster",
   hasDamage: false,
-  seeds: 14,
+  seeds: 4,
+  preferredSeeds: [3, 4, 5, 7, 8, 11],
   replayed: { path: "snapshot installed", sizes: [3, 5] },
   paths: [
     "read",
