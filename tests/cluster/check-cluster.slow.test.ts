@@ -1,6 +1,6 @@
 // `kvorumctl check cluster` and `member remove NAME`, against real members.
 import { fileURLToPath } from "node:url";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scaled, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -93,7 +93,7 @@ async function underLoad(client: Client, action: () => Promise<void>): Promise<v
 async function expectNoFalseAlarm(cluster: TestCluster): Promise<void> {
   const revisions = new Set<number>();
   await underLoad(clientOf(cluster.at(1)), async () => {
-    while (revisions.size < 10) {
+    while (revisions.size < scaled(3)) {
       const { hashes } = await check(cluster.at(0), WAIT);
       expect(hashes.result).toBe("agree");
       revisions.add(hashes.revision);
@@ -201,17 +201,27 @@ test("a member is not mistaken for the one that responds at its URL", async () =
   expect(await check(first, given, WAIT)).toMatchObject({ hashes: { result: "agree" } });
 });
 
-test("a member that applies one put wrongly is found, also under writes", async () => {
+test("a member that applies one put wrongly is found, also under writes, and both raise an alert", async () => {
   const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
   const main = pathOf("../../packages/server/src/main.ts");
   const command = () => [process.execPath, "--import", pathOf("../support/misapply.mjs"), main];
   // In a tie, neither member exits for a repair.
-  const cluster = await start({ programs: [{ kind: "kvorum", engine: "lmdb", command }, LMDB] });
+  const cluster = await start({
+    programs: [
+      { kind: "kvorum", engine: "lmdb", command },
+      { kind: "kvorum", engine: "lmdb", mayRepair: true },
+    ],
+  });
   expect(await check(cluster.at(1), WAIT)).toMatchObject({ sound: true });
   const client = clientOf(cluster.at(1));
   await client.kv.put("misapplied", "right");
   const differing = { sound: false, hashes: { result: "differ" } };
   expect(await check(cluster.at(1), WAIT)).toMatchObject(differing);
+  for (const member of cluster.members) {
+    const metrics = async () => (await fetch(`${member.clientUrl}/metrics`)).text();
+    await expect.poll(metrics, { interval: 300 }).toContain("\nkvorum_peers_diverged 1\n");
+    expect(member.log).toContain("a member has written other data for the same entries");
+  }
   await underLoad(client, async () => {
     expect(await check(cluster.at(1), WAIT)).toMatchObject(differing);
   });

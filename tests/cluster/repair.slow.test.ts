@@ -5,7 +5,14 @@ import { expect, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
-import { type ClusterOptions, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import {
+  type ClusterOptions,
+  eventually,
+  idOf,
+  kvorumOn,
+  settled,
+  TestCluster,
+} from "../support/cluster.ts";
 import {
   channelOf,
   makeCertificates,
@@ -13,10 +20,11 @@ import {
   whyNoCertificates,
 } from "../support/cluster-certificates.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { findEtcd } from "../support/processes.ts";
-import { kv, put, range } from "../support/rpc.ts";
+import { kv, maintenance, put, range } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 import { deleteStore, flipValue, truncateAtValue } from "../support/store-damage.ts";
 import { takenInTurn } from "../support/turns.ts";
@@ -39,12 +47,24 @@ async function putMany(member: ClusterMember, count: number): Promise<void> {
 /** Has the member take a leader's snapshot, so that its own WAL can no longer rebuild its store. */
 async function leaveBehind(cluster: TestCluster, member: ClusterMember): Promise<void> {
   await member.stop();
-  // A leader keeps its log for a follower that it has just sent a snapshot.
   const others = cluster.running();
+  const { raftIndex } = await (await cluster.leader()).rpc.call(maintenance.status, {});
+  const mayKeepLog = ({ spec, log }: ClusterMember) =>
+    spec.program.kind === "etcd" || /sent database snapshot|keeping the log/.test(log);
+  // A member compacts its log as soon as it has saved a snapshot.
+  const hasCompacted = ({ log }: ClusterMember) =>
+    [...log.matchAll(/"snapshot-index":(\d+)/g)].some(([, at]) => Number(at) > raftIndex + 15);
   await putMany(others[0]!, 30);
-  for (const other of others) await other.stop();
-  for (const other of others) other.launch();
-  await Promise.all(others.map((other) => other.serving()));
+  await eventually("compacted logs", DEADLINE_MS, async () => {
+    if (others.some(mayKeepLog) || others.every(hasCompacted)) return true;
+    return await putMany(others[0]!, 3).then(() => undefined);
+  });
+  // A new process doesn't know for which follower its log was kept.
+  if (others.some(mayKeepLog)) {
+    for (const other of others) await other.stop();
+    for (const other of others) other.launch();
+    await Promise.all(others.map((other) => other.serving()));
+  }
   member.launch();
   await member.serving();
   expect(member.log).toContain("applied snapshot");

@@ -125,11 +125,12 @@ test("a store of an earlier cluster is replaced from a peer, and refused without
 
 describe("a member that applies one put wrongly", () => {
   const main = pathOf("../../packages/server/src/main.ts");
+  const bin = pathOf("../../packages/server/bin/kvorum.js");
   const misapplying = ["--import", pathOf("../support/misapply.mjs")];
 
   function faultyOnce(): Program {
     let starts = 0;
-    const command = () => [process.execPath, ...(starts++ === 0 ? misapplying : []), main];
+    const command = () => (starts++ === 0 ? [process.execPath, ...misapplying, main] : [bin]);
     return { kind: "kvorum", engine: "lmdb", command };
   }
 
@@ -144,15 +145,6 @@ describe("a member that applies one put wrongly", () => {
     expect(await read(member, "misapplied")).toBe("right");
     await cluster.equalHash();
     await expect.poll(() => gauge(cluster.at(1), "kvorum_peers_diverged")).toBe("0");
-  }, 180_000);
-
-  test("raises an alert on both sides of a tie", async () => {
-    const cluster = await start([faultyOnce(), KVORUM]);
-    await write(cluster.at(1), "right", "misapplied");
-    for (const member of cluster.members) {
-      await expect.poll(() => gauge(member, "kvorum_peers_diverged")).toBe("1");
-      expect(member.log).toContain("a member has written other data for the same entries");
-    }
   }, 180_000);
 });
 
