@@ -1,4 +1,4 @@
-import { rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
@@ -97,27 +97,23 @@ test("it shows in a snapshot at once, and survives a repair and a backup", async
 }, 240_000);
 
 etcd.test(
-  "an etcd that joins gets the jump",
+  "an etcd that joins gets the jump, and so does one that takes over the directory",
   async () => {
     const { cluster, member, args, expectJumped } = await forced("lmdb");
-    await restart(member, () => args.pop());
+    const dataDir = join(scratchDirectory("forced"), "copy");
+    await member.rpc.call(kv.put, put({ key: KEY }));
+    await restart(member, () => {
+      cpSync(member.spec.dataDir, dataDir, { recursive: true, verbatimSymlinks: true });
+      args.pop();
+    });
     await cluster.forget(cluster.at(1));
     const joined = await cluster.join({ kind: "etcd", path: etcd.path });
     await joined.serving();
-    await expectJumped(joined.rpc, 1);
+    await expectJumped(joined.rpc, 2);
     await joined.rpc.call(kv.put, put({ key: KEY }));
     await cluster.equalHash();
-  },
-  240_000,
-);
+    await cluster.stopProcesses("SIGKILL");
 
-etcd.test(
-  "so does an etcd that takes over the directory",
-  async () => {
-    const { member, expectJumped } = await forced("lmdb");
-    const { dataDir } = member.spec;
-    await member.rpc.call(kv.put, put({ key: KEY }));
-    await member.stop("SIGKILL");
     const converted = await run(kvorumutl, ["convert", "--data-dir", dataDir, "--backend=etcd"]);
     expect(converted.code, converted.err).toBe(0);
     const server = await startEtcd(etcd.path, { dataDir });
