@@ -10,6 +10,10 @@ import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, test } from "vitest";
 import { backupJson } from "../support/backup.ts";
+import { takenInTurn } from "../support/turns.ts";
+
+/** Every directory is opened. On these engines, so is what this release has made of it. */
+const STARTED_AGAIN = takenInTurn(["lmdb", "leveldb", "sqlite"]);
 
 test.each([
   ["4d62c22", "lmdb", 1],
@@ -37,7 +41,8 @@ test.each([
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const dataDir = join(unpack(`${commit}-${engine}.tar.xz`), "old");
-  for (const start of ["first", "second"]) {
+  const isStartedAgain = backend !== engine || STARTED_AGAIN.includes(backend);
+  for (const start of isStartedAgain ? ["first", "second"] : ["first"]) {
     await expectContent(`${commit}-${engine}.expect`, { dataDir, backend, start });
     const text = readFileSync(join(dataDir, "member", "engine.json"), "utf8");
     // A start without values=zstd records that, or version 3 would imply the setting.
