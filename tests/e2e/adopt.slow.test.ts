@@ -8,6 +8,7 @@ import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import {
   ADOPT,
@@ -17,6 +18,7 @@ import {
   utl,
   versionsAt,
 } from "../support/etcd-adoption.ts";
+import { onceEach } from "../support/once-each.ts";
 import {
   findRestorer,
   launchKvorum,
@@ -86,6 +88,15 @@ async function stoppedEtcd(path: string, args: string[] = []) {
   return { dataDir: etcd.dataDir, written };
 }
 
+const original = onceEach(stoppedEtcd);
+
+async function copyOfStoppedEtcd() {
+  const { dataDir: from, written } = await original(etcd37.path);
+  const dataDir = join(scratchDirectory("etcd"), "data");
+  copyDirectory(from, dataDir);
+  return { dataDir, written };
+}
+
 /** @returns the log of a start that fails and leaves the directory unchanged */
 async function refusal(dataDir: string, args = [ADOPT]): Promise<string> {
   const before = fingerprintOf(dataDir);
@@ -145,7 +156,7 @@ for (const engine of takenInTurn(diskEngines())) {
 etcd37.test(
   "the kept database restores, and a directory fresh from that restore is adopted",
   async () => {
-    const { dataDir: old, written } = await stoppedEtcd(etcd37.path);
+    const { dataDir: old, written } = await copyOfStoppedEtcd();
     await (await startKvorum("lmdb", { dataDir: old, args: [ADOPT] })).stop();
     const dataDir = join(scratchDirectory("restored"), "data");
     await promisify(execFile)(findRestorer(etcd37.path), [
@@ -185,7 +196,7 @@ etcd37.test(
 etcd37.test(
   "an adoption responds to probes, keeps etcd out, and leaves etcd's directory if it is cut off",
   async () => {
-    const { dataDir, written } = await stoppedEtcd(etcd37.path);
+    const { dataDir, written } = await copyOfStoppedEtcd();
     const member = join(dataDir, "member");
     const gate = join(dataDir, "gate");
     fs.writeFileSync(gate, "");
@@ -216,9 +227,9 @@ etcd37.test(
 etcd37.test(
   "etcd's files, copied back over Kvorum's as kubeadm does, are refused until one side is chosen",
   async () => {
-    const { dataDir, written } = await stoppedEtcd(etcd37.path);
+    const { dataDir, written } = await copyOfStoppedEtcd();
     const backup = join(scratchDirectory("backup"), "data");
-    fs.cpSync(dataDir, backup, { recursive: true });
+    copyDirectory(dataDir, backup);
     const node = await startKvorum("lmdb", { dataDir, args: [ADOPT] });
     await using(node, (client) => client.kv.put("later", "v"));
     await node.stop();
@@ -230,7 +241,7 @@ etcd37.test(
 
     const copy = join(scratchDirectory("copy"), "data");
     const file = `${copy}.snap`;
-    fs.cpSync(dataDir, copy, { recursive: true });
+    copyDirectory(dataDir, copy);
     fs.rmSync(join(copy, "member", "snap", "db"));
     expect(await refusal(dataDir, [])).toContain("--data-dir COPY --accept-wal-loss");
     await utl("snapshot", "save", file, "--data-dir", copy, "--accept-wal-loss");

@@ -2,7 +2,10 @@ import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { copyDirectory } from "../support/copy-directory.ts";
+import { onceEach } from "../support/once-each.ts";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { kv, put, Rpc, range } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
@@ -50,10 +53,32 @@ async function read(node: ServerProcess, key: string): Promise<string | undefine
   return kvs[0] === undefined ? undefined : String(kvs[0].value);
 }
 
+/** Writes the beginning of a segment back, which has all records of these tests. */
+function writeHead(segment: string, bytes: Buffer): void {
+  writeFileSync(segment, bytes.subarray(0, 1_000_000), { flag: "r+" });
+}
+
 function segmentOf(dataDir: string): string {
   const directory = join(dataDir, "member", "wal");
   const name = readdirSync(directory).find((file) => file.endsWith(".wal"));
   return join(directory, name!);
+}
+
+const VALUE = "x".repeat(4 * SECTOR_BYTES);
+
+const original = onceEach(async (engine: string) => {
+  const node = await startKvorum(engine);
+  await expect.poll(() => clusterVersionOf(node)).not.toBe("not_decided");
+  for (let i = 0; i < 20; i++) await write(node, `k${i}`, VALUE);
+  await node.stop();
+  return node.dataDir;
+});
+
+/** The data directory of a stopped member with the keys k0 to k19. */
+async function filled(engine: string): Promise<string> {
+  const dataDir = join(scratchDirectory("filled"), "data");
+  copyDirectory(await original(engine), dataDir);
+  return dataDir;
 }
 
 describe("arguments", () => {
@@ -129,22 +154,20 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite", "memory"]))(
 test.each(takenInTurn(["lmdb", "memory"]))(
   "a log of %s that is damaged in the middle is refused, and left as it is",
   async (engine) => {
-    const node = await startKvorum(engine);
-    for (let i = 0; i < 20; i++) await write(node, `k${i}`, "x".repeat(1_000));
-    await node.stop();
-    const segment = segmentOf(node.dataDir);
+    const dataDir = await filled(engine);
+    const segment = segmentOf(dataDir);
     const bytes = readFileSync(segment);
     const at = bytes.indexOf("k3");
     bytes[at] = bytes[at]! ^ 0xff;
-    writeFileSync(segment, bytes);
-    expect(await refusal(engine, node.dataDir)).toContain(segment);
+    writeHead(segment, bytes);
+    expect(await refusal(engine, dataDir)).toContain(segment);
     expect(readFileSync(segment).equals(bytes)).toBe(true);
 
     bytes[at] = bytes[at]! ^ 0xff;
-    writeFileSync(segment, bytes);
-    const healed = await startKvorum(engine, { dataDir: node.dataDir });
+    writeHead(segment, bytes);
+    const healed = await startKvorum(engine, { dataDir });
     try {
-      expect(await read(healed, "k19")).toBe("x".repeat(1_000));
+      expect(await read(healed, "k19")).toBe(VALUE);
     } finally {
       await healed.stop();
     }
@@ -154,16 +177,14 @@ test.each(takenInTurn(["lmdb", "memory"]))(
 test.each(["within a record", "where a record begins"])(
   "zeros %s are no torn end when the engine has more, and the log is left as it is",
   async (where) => {
-    const node = await startKvorum("lmdb");
-    for (let i = 0; i < 20; i++) await write(node, `k${i}`, "x".repeat(4 * SECTOR_BYTES));
-    await node.stop();
-    const segment = segmentOf(node.dataDir);
+    const dataDir = await filled("lmdb");
+    const segment = segmentOf(dataDir);
     const bytes = readFileSync(segment);
     const value = bytes.indexOf("k3\x12");
     const sector = Math.ceil(value / SECTOR_BYTES) * SECTOR_BYTES;
     const at = where === "within a record" ? sector : recordAfter(bytes, value);
-    writeFileSync(segment, bytes.fill(0, at, at + SECTOR_BYTES));
-    const log = await refusal("lmdb", node.dataDir);
+    writeHead(segment, bytes.fill(0, at, at + SECTOR_BYTES));
+    const log = await refusal("lmdb", dataDir);
     expect(log).toContain(`${segment} at offset`);
     expect(log).toContain("replace this member");
     expect(readFileSync(segment).equals(bytes)).toBe(true);
@@ -183,15 +204,13 @@ describe.each(takenInTurn(["lmdb", "sqlite"]))("in %s, which checks no keys,", (
     ["cluster", "clusterVersion"],
     ["meta", "consistent_index"],
   ])("a damaged one of bucket %s is not taken for an absent one", async (bucket, key) => {
-    const node = await startKvorum(engine);
-    await expect.poll(() => clusterVersionOf(node)).not.toBe("not_decided");
-    await node.stop();
-    const directory = join(node.dataDir, "member", "db");
+    const dataDir = await filled(engine);
+    const directory = join(dataDir, "member", "db");
     for (const name of readdirSync(directory)) {
       const text = readFileSync(join(directory, name), "latin1");
       writeFileSync(join(directory, name), text.replaceAll(key, `${key.slice(0, -1)}~`), "latin1");
     }
-    const refused = await launchKvorum(engine, { dataDir: node.dataDir });
+    const refused = await launchKvorum(engine, { dataDir });
     onTestFinished(() => refused.stop("SIGKILL"));
     await expect(refused.serving()).rejects.toThrow(`of bucket \\"${bucket}\\" is corrupt`);
   });
@@ -240,7 +259,7 @@ test("a log whose last write is torn is repaired, with a line that says so", asy
   const value = bytes.lastIndexOf("tttt") - 4 * SECTOR_BYTES;
   const sector = Math.ceil(value / SECTOR_BYTES) * SECTOR_BYTES;
   bytes.fill(0, sector, sector + SECTOR_BYTES);
-  writeFileSync(segment, bytes);
+  writeHead(segment, bytes);
   const again = await startKvorum("memory", { dataDir: node.dataDir });
   try {
     expect(again.log()).toContain("repaired a torn tail of the write-ahead log");

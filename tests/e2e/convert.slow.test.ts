@@ -11,7 +11,9 @@ import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
 import { lastingPort } from "../support/cluster-ports.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
+import { onceEach } from "../support/once-each.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
 
 /** The engine is a flag, also for a directory that has data. */
@@ -66,11 +68,18 @@ async function stateOf(client: Client) {
   };
 }
 
-async function filled(backend: string) {
+const original = onceEach(async (backend: string) => {
   const dataDir = join(scratchDirectory("convert"), "data");
-  const state = await withMember({ dataDir, backend }, (client) =>
+  const state = await withMember({ dataDir, backend, flags: { "bcrypt-cost": 4 } }, (client) =>
     fill(client).then(() => stateOf(client)),
   );
+  return { dataDir, state };
+});
+
+async function filled(backend: string) {
+  const { dataDir: from, state } = await original(backend);
+  const dataDir = join(scratchDirectory("convert"), "data");
+  copyDirectory(from, dataDir);
   return { dataDir, state };
 }
 

@@ -1,10 +1,14 @@
-import { createHash, randomBytes } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
+import { fingerprintOf } from "../support/etcd-adoption.ts";
+import { onceEach } from "../support/once-each.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 // A link that is pointed elsewhere does to a path what a mount does, and needs no root.
 const PLACES = {
@@ -12,15 +16,6 @@ const PLACES = {
   "WAL directory": "wal",
   store: "data/member/db",
 };
-
-function contentOf(directory: string): string[] {
-  return readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) => {
-    const path = join(entry.parentPath, entry.name);
-    return entry.isFile()
-      ? `${path} ${createHash("md5").update(readFileSync(path)).digest("hex")}`
-      : path;
-  });
-}
 
 async function startIn(root: string, backend: string, faults: unknown[] = []) {
   return startEmbedded({
@@ -32,8 +27,18 @@ async function startIn(root: string, backend: string, faults: unknown[] = []) {
   });
 }
 
-const cases = diskEngines().flatMap((backend) =>
-  Object.entries(PLACES).map(([place, path]) => ({ backend, place, path })),
+const stoppedMember = onceEach(async (backend: string) => {
+  const root = scratchDirectory("stopped");
+  const member = await startIn(root, backend);
+  await member.client.kv.put("old", "kept");
+  await member.stop();
+  return root;
+});
+
+// Each engine reaches its store in its own way. The other places are the member's concern.
+const ENGINES = diskEngines();
+const cases = Object.entries(PLACES).flatMap(([place, path]) =>
+  (place === "store" ? ENGINES : takenInTurn(ENGINES)).map((backend) => ({ backend, place, path })),
 );
 
 test.each(cases)(
@@ -41,10 +46,8 @@ test.each(cases)(
   async ({ backend, path }) => {
     const root = scratchDirectory("late-mount");
     const [real, empty] = [join(root, "real"), join(root, "empty")];
-    const first = await startIn(real, backend);
-    await first.client.kv.put("old", "kept");
-    await first.stop();
-    const before = contentOf(real);
+    copyDirectory(await stoppedMember(backend), real);
+    const before = fingerprintOf(real);
 
     const [mountPoint, hidden] = [join(empty, path), join(root, "hidden")];
     mkdirSync(hidden);
@@ -66,7 +69,7 @@ test.each(cases)(
     await work();
     await expect.poll(() => faults.length).toBeGreaterThan(0);
     await Promise.allSettled([second.stop()]);
-    expect(contentOf(real)).toEqual(before);
+    expect(fingerprintOf(real)).toEqual(before);
     expect(String(faults[0])).toContain("or a volume was mounted over it");
 
     rmSync(mountPoint);

@@ -6,8 +6,10 @@ import { fileURLToPath } from "node:url";
 import { owned, scratchDirectory } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import { utl } from "../support/etcd-adoption.ts";
+import { onceEach } from "../support/once-each.ts";
 import { testUnless } from "../support/skip.ts";
 import { takenInTurn } from "../support/turns.ts";
 
@@ -38,12 +40,18 @@ function userDirectory(mode = 0o755) {
   return { home, dataDir, walDir, flags: ["--data-dir", dataDir, "--wal-dir", walDir] };
 }
 
-async function stoppedMember(backend: string, mode = 0o755) {
-  const member = userDirectory(mode);
-  const { dataDir, walDir, home } = member;
+const original = onceEach(async (backend: string) => {
+  const { home, dataDir, walDir } = userDirectory();
   const server = await startEmbedded({ dataDir, backend, flags: { "wal-dir": walDir } });
   await server[Symbol.asyncDispose]();
-  for (const path of below(home)) fs.lchownSync(path, USER.uid, USER.gid);
+  return home;
+});
+
+async function stoppedMember(backend: string, mode = 0o755) {
+  const member = userDirectory(mode);
+  const { home } = member;
+  copyDirectory(await original(backend), home);
+  for (const path of [home, ...below(home)]) fs.lchownSync(path, USER.uid, USER.gid);
   return member;
 }
 
@@ -120,7 +128,7 @@ test("root's own files stay root's, also behind links", async () => {
   expect([outside, ...below(outside)].map((path) => fs.statSync(path).uid)).toEqual([0, 0, 0]);
 }, 120_000);
 
-test.each(takenInTurn(["SIGINT", "SIGHUP", "SIGQUIT", "SIGKILL"] as const))(
+test.each(["SIGINT", "SIGHUP", "SIGQUIT", "SIGKILL"] as const)(
   "%s leaves the files to their owner",
   async (signal) => expect(await interrupt(signal)).toEqual([]),
   120_000,

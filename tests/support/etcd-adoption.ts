@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -40,12 +40,20 @@ export async function versionsAt(url: string) {
   return (await response.json()) as { readonly etcdcluster: string; readonly storage: string };
 }
 
-/** The name of everything below a directory, with the hash of each file. */
+/** A WAL's segment is larger. It is mostly zeros, and to hash them takes as long as a start. */
+const HASHED_BYTES_MAX = 32_000_000;
+
+/**
+ * The name of everything below a directory, with the hash of each file. A large file has its inode,
+ * its size and the time of its last write instead.
+ */
 export function fingerprintOf(directory: string): string[] {
   return readdirSync(directory, { recursive: true, withFileTypes: true })
     .map((entry) => {
       const path = join(entry.parentPath, entry.name);
       if (!entry.isFile()) return path;
+      const { ino, size, mtimeNs } = statSync(path, { bigint: true });
+      if (size > HASHED_BYTES_MAX) return `${path} ${ino} ${size} ${mtimeNs}`;
       return `${path} ${createHash("sha1").update(readFileSync(path)).digest("hex")}`;
     })
     .sort();

@@ -3,9 +3,11 @@ import { usableFileSystems } from "./loop-disk.ts";
 
 export { PowerDisk };
 
-/** Those whose power this machine can cut; it is printed why not that of the others. */
-export function powerFileSystems(): FileSystemName[] {
-  return usableFileSystems("power losses", (directory, name) => {
+let usable: readonly FileSystemName[] | undefined;
+
+/** Those whose power this machine can cut. A process tries once, and prints why not the others. */
+export function powerFileSystems(): readonly FileSystemName[] {
+  usable ??= usableFileSystems("power losses", (directory, name) => {
     const disk = new PowerDisk(directory, name);
     try {
       // Only there is the call recent. Elsewhere its failure has to fail the tests.
@@ -14,4 +16,5 @@ export function powerFileSystems(): FileSystemName[] {
       disk.remove();
     }
   });
+  return usable;
 }
