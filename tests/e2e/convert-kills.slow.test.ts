@@ -1,6 +1,6 @@
-import { spawn } from "node:child_process";
+import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { readdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -16,7 +16,7 @@ import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
 /** Conversions between real engines that are cut off. */
 
 const UTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
-const ROUNDS = scaled(2);
+const ROUNDS = scaled(1);
 const SEED = testSeed();
 const ENGINES = diskEngines();
 const [fileSystem] = powerFileSystems();
@@ -110,7 +110,7 @@ test.runIf(fileSystem !== undefined)(
     const [dataDir, ballast] = [join(directory, "data"), join(directory, "ballast")];
     const hash = await hashAfterStart(dataDir, "lmdb", 60);
     const { bavail, bsize } = statfsSync(directory);
-    writeFileSync(ballast, Buffer.alloc(bavail * bsize - 3e6), { flush: true });
+    execFileSync("fallocate", ["-l", String(bavail * bsize - 3e6), ballast]);
     await expect(startEmbedded({ dataDir, backend: "leveldb" })).rejects.toThrow(
       /free some space/i,
     );

@@ -7,6 +7,7 @@ import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /** What the program around an embedded member does must not reach the member. */
 
@@ -53,17 +54,23 @@ function withPreload(): { readonly cwd: string; runs(): string } {
   return { cwd, runs: () => readFileSync(join(cwd, "runs"), "utf8") };
 }
 
-test.each([
-  ...ENGINES.map((engine) => [engine, { flags: ["--import", "./preload.cjs"] }] as const),
-  ["lmdb", { flags: ["-r", "./preload.cjs", "--max-old-space-size=500"] }],
-  ["lmdb", { env: { NODE_OPTIONS: '--import "./preload.cjs"' } }],
-  ["lmdb", { flags: ["--env-file=preload.env"] }],
-  ["lmdb", { flags: ["--experimental-config-file=node.json"] }],
-] as const)("on %s, the preload of %j runs once", async (engine, host) => {
-  const { cwd, runs } = withPreload();
-  await runHost(useThreads(engine), { cwd, ...host });
-  expect(runs()).toBe("process ");
-});
+const PRELOADING: readonly Omit<Host, "cwd">[] = [
+  { flags: ["--import", "./preload.cjs"] },
+  { flags: ["-r", "./preload.cjs", "--max-old-space-size=500"] },
+  { env: { NODE_OPTIONS: '--import "./preload.cjs"' } },
+  { flags: ["--env-file=preload.env"] },
+  { flags: ["--experimental-config-file=node.json"] },
+];
+
+// One function starts the threads of all engines, so each way to preload needs only one of them.
+test.each(PRELOADING.map((host, i) => [ENGINES[i % ENGINES.length]!, host] as const))(
+  "on %s, the preload of %j runs once",
+  async (engine, host) => {
+    const { cwd, runs } = withPreload();
+    await runHost(useThreads(engine), { cwd, ...host });
+    expect(runs()).toBe("process ");
+  },
+);
 
 test.each([
   { env: { NODE_OPTIONS: "--require ./preload.cjs" } },
@@ -102,7 +109,7 @@ function runWithPool(program: string): Promise<string> {
 }
 
 // LevelDB's library opens and commits in the pool, and has no other way.
-test.each(ENGINES.filter((engine) => engine !== "leveldb"))(
+test.each(takenInTurn(ENGINES.filter((engine) => engine !== "leveldb")))(
   "on %s, a member starts, cuts a segment, takes snapshots and stops while the pool is full",
   async (backend) => {
     const printed = await runWithPool(`

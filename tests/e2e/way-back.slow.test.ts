@@ -19,6 +19,7 @@ import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { etcdOf } from "../support/etcd-adoption.ts";
 import { launchServer } from "../support/processes.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /**
  * Seeded scenarios with leader changes, overwritten tails, received snapshots and
@@ -128,8 +129,10 @@ async function thereAndBack(firstEtcd: string, seed: number): Promise<void> {
 
 // Without the rewrite of the WAL, etcd revives entries in these.
 for (const seed of seedsToRun([8, 9, 12, 14])) {
-  etcd37.test(`seed ${seed}, with etcd 3.7`, () => thereAndBack(etcd37.path, seed), TIMEOUT_MS);
-  etcd36.test(`seed ${seed}, with etcd 3.6`, () => thereAndBack(etcd36.path, seed), TIMEOUT_MS);
+  for (const release of takenInTurn(["3.7", "3.6"])) {
+    const { path, test } = release === "3.7" ? etcd37 : etcd36;
+    test(`seed ${seed}, with etcd ${release}`, () => thereAndBack(path, seed), TIMEOUT_MS);
+  }
 }
 
 /** A stopped sole member of etcd whose WAL has replaced entries after its last snapshot. */
