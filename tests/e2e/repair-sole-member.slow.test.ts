@@ -112,29 +112,36 @@ const DAMAGE: Record<string, (member: SoleMember) => void> = {
   "engine-json": (member) => fs.truncateSync(inMember(member, "engine.json"), 0),
 };
 
-/** @returns the error of a start in this process; undefined if it serves */
-const startHere = (member: SoleMember): Promise<string | undefined> =>
+interface Start {
+  /** The error, if the member doesn't serve. */
+  readonly advice?: string;
+  readonly values?: Record<string, string>;
+}
+
+/** Starts the member in this process. */
+const startHere = (member: SoleMember): Promise<Start> =>
   member.values().then(
-    () => undefined,
-    (error: Error) => error.message,
+    (values) => ({ values }),
+    (error: Error) => ({ advice: error.message }),
   );
 
 /** As `startHere`, for a store on which the engine's library may end the process by a signal. */
-async function startApart({ engine, dataDir }: SoleMember): Promise<string | undefined> {
+async function startApart({ engine, dataDir }: SoleMember): Promise<Start> {
   for (let restarts = 0; ; restarts++) {
     const server = await launchKvorum(engine, { dataDir, args: ["--auto-repair"] });
     const [served] = await Promise.allSettled([server.serving()]);
     await server.stop();
     if (server.process.signalCode !== null && restarts < 3) continue;
-    return served.status === "fulfilled" ? undefined : server.log().replaceAll('\\"', '"');
+    return served.status === "fulfilled" ? {} : { advice: server.log().replaceAll('\\"', '"') };
   }
 }
 
-/** Starts the member, and does what its errors say, until it serves. @returns the last report */
+/** Starts the member, and does what its errors say, until it serves. Keeps the last report. */
 async function followAdvice(member: SoleMember, start: typeof startHere) {
   let report = "";
   for (let starts = 0; starts < 2; starts++) {
-    const advice = await (starts === 0 ? start : startHere)(member);
+    const { advice, values } = await (starts === 0 ? start : startHere)(member);
+    if (values !== undefined) return { report, values };
     if (advice === undefined) break;
     if (advice.includes('it should be {"engine":"NAME"')) {
       const file = JSON.stringify({ engine: member.engine, version: 1 });
@@ -153,7 +160,7 @@ async function followAdvice(member: SoleMember, start: typeof startHere) {
     expect({ code, err }).toEqual({ code: 0, err: "" });
     report = out;
   }
-  return report;
+  return { report, values: await member.values() };
 }
 
 /** Whether the report tells of the loss of this key. */
@@ -187,8 +194,7 @@ const LOST_MAX: Record<string, number> = {
 };
 
 async function expectWayBack(member: SoleMember, kind: string, start = startHere): Promise<void> {
-  const report = await followAdvice(member, start);
-  const values = await member.values();
+  const { report, values } = await followAdvice(member, start);
   const all = Array.from({ length: KEYS }, (_, n) => n);
   const lost = all.filter((n) => values[keyOf(n)] !== valueFor(n).toString("latin1"));
   expect(Object.keys(values)).toHaveLength(KEYS - lost.length);
@@ -203,13 +209,13 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("%s", (engine) => {
   const member = new SoleMember(engine);
   beforeAll(() => seed(member));
 
-  test.each(takenInTurn(Object.keys(DAMAGE), 5))("%s, while it is stopped", async (kind) => {
+  test.each(Object.keys(DAMAGE))("%s, while it is stopped", async (kind) => {
     member.resetTo("seed");
     DAMAGE[kind]!(member);
     await expectWayBack(member, kind);
   });
 
-  const whileRunning = takenInTurn(["value", "page", "truncate", "delete", "older"], 2);
+  const whileRunning = ["value", "page", "truncate", "delete", "older"];
   test.each(whileRunning)("%s, while it runs", async (kind) => {
     member.resetTo("seed");
     // A process, since the engine's library may end it with a signal.
