@@ -7,6 +7,7 @@ import { Client } from "@kvorum/client";
 import { expect, onTestFinished } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { ADOPT, convertToEtcd, etcdOf, utl } from "../support/etcd-adoption.ts";
+import { onceEach } from "../support/once-each.ts";
 import { type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 import { takenInTurn } from "../support/turns.ts";
@@ -15,7 +16,12 @@ import { takenInTurn } from "../support/turns.ts";
 
 const MEBIBYTE = 1024 * 1024;
 const AMPLE_MEBIBYTES = 256;
-const STEP_MEBIBYTES = Math.max(64, 128 / scaled(1));
+/** With less than a segment of the WAL, a refusal may name only what the first step needs. */
+const SEGMENT_MEBIBYTES = 64;
+/** Every run tries some small sizes and the smallest that is allowed. More rounds add these. */
+const FURTHER_MEBIBYTES = Array.from({ length: scaled(1) - 1 }, (_, i) =>
+  Math.round((AMPLE_MEBIBYTES * (i + 1)) / (scaled(1) - 1)),
+);
 /** They fill the last WAL segment so far that a start reserves the next. */
 const VALUES = 20;
 
@@ -43,6 +49,9 @@ const [first, second = first, third = first] = takenInTurn(diskEngines(), 3) as 
   string,
   ...string[],
 ];
+
+/** What the small disk holds. */
+const LAYOUTS = ["everything", "only --wal-dir"] as const;
 
 const SCENARIOS: readonly Scenario[] = [
   {
@@ -80,7 +89,7 @@ async function using(server: ServerProcess, use: (client: Client) => Promise<voi
 }
 
 /** The member is killed before its store has the last values, so a start must replay them. */
-async function killedMember(program: string): Promise<string> {
+const killedMember = onceEach(async (program: string) => {
   const template = scratchDirectory("template");
   const args = ["--wal-dir", join(template, "wal"), "--backend-batch-interval", "1h"];
   await using(await start(program, { dataDir: join(template, "data"), args }), async (client) => {
@@ -92,7 +101,7 @@ async function killedMember(program: string): Promise<string> {
     }
   });
   return template;
-}
+});
 
 function expectAllData(server: ServerProcess): Promise<void> {
   return using(server, async (client) => {
@@ -102,7 +111,7 @@ function expectAllData(server: ServerProcess): Promise<void> {
   });
 }
 
-function smallDisk(template: string, holds: "everything" | "only --wal-dir") {
+function smallDisk(template: string, holds: (typeof LAYOUTS)[number]) {
   const [disk, ample] = [scratchDirectory("small"), scratchDirectory("ample")];
   execFileSync("mount", ["-t", "tmpfs", "tmpfs", disk]);
   onTestFinished(() => void execFileSync("umount", ["-l", disk]));
@@ -129,21 +138,31 @@ function smallDisk(template: string, holds: "everything" | "only --wal-dir") {
   return { layOut, enlarge, freeMebibytes };
 }
 
-const CASES = SCENARIOS.flatMap((scenario) =>
-  (["everything", "only --wal-dir"] as const).map((holds) => ({ ...scenario, holds })),
+/** How much more space a refusal asks for, in whole MiB. At least 1, since its figures are rounded. */
+function lackingMebibytes(refusal: string): number {
+  const figures = /needs about ([\d.]+) MB .* only ([\d.]+) MB are free/.exec(refusal);
+  if (figures === null) return 1;
+  return Math.max(1, Math.ceil(((Number(figures[1]) - Number(figures[2])) * 1e6) / MEBIBYTE));
+}
+
+// Every run has each scenario and each layout. A release's check has each pair of them.
+const CASES = SCENARIOS.flatMap((scenario, i) =>
+  takenInTurn([0, 1]).map((turn) => ({ ...scenario, holds: LAYOUTS[(i + turn) % 2]! })),
 );
 
-test.each(takenInTurn(CASES))(
+test.each(CASES)(
   "$name, on a small disk that holds $holds",
   async ({ from, convert, holds }) => {
     const { layOut, ...disk } = smallDisk(await killedMember(from), holds);
+    let refusal = "";
     const isAllowed = async (freeMebibytes: number): Promise<boolean> => {
       const member = layOut(freeMebibytes);
       const [converted] = await Promise.allSettled([convert(member)]);
       if (converted.status === "fulfilled") return expectAllData(converted.value).then(() => true);
+      refusal = String(converted.reason);
       const at = `with ${freeMebibytes} MiB free`;
       // On the smallest disk, the old engine may fail to open before anything is counted.
-      expect(String(converted.reason), at).toMatch(/not (converted|adopted).* (space|is full)/i);
+      expect(refusal, at).toMatch(/not (converted|adopted).* (space|is full)/i);
       if (from === "etcd") {
         // On a small disk etcd's start races with itself: it preallocates two segments at once.
         expect(disk.freeMebibytes(), at).toBeGreaterThan(freeMebibytes - 0.1);
@@ -155,21 +174,21 @@ test.each(takenInTurn(CASES))(
       const [untouched] = await Promise.allSettled([
         start(from, layOut(freeMebibytes)).then(expectAllData),
       ]);
-      const harm = `${at}, ${from} failed with ${old.reason} after the refusal ${converted.reason}`;
+      const harm = `${at}, ${from} failed with ${old.reason} after the refusal ${refusal}`;
       expect(untouched.status, harm).toBe("rejected");
       return false;
     };
 
-    let allowed = AMPLE_MEBIBYTES;
-    expect(await isAllowed(allowed)).toBe(true);
     // The second size holds one copy of the WAL, but not two in a row.
     for (const free of [1, VALUES + 4]) expect(await isAllowed(free)).toBe(false);
-    for (let free = allowed - STEP_MEBIBYTES; free > VALUES + 4; free -= STEP_MEBIBYTES) {
-      if (await isAllowed(free)) allowed = free;
-    }
-    // The smallest size that is allowed is the one most likely to fail.
-    for (let step = STEP_MEBIBYTES / 2; step >= 1; step /= 2) {
-      if (allowed > step && (await isAllowed(allowed - step))) allowed -= step;
+    // The smallest size that is allowed is the one most likely to fail. The refusals lead to it.
+    let allowed = VALUES + 4;
+    do {
+      allowed = Math.max(SEGMENT_MEBIBYTES, allowed + lackingMebibytes(refusal));
+      expect(allowed, refusal).toBeLessThanOrEqual(AMPLE_MEBIBYTES);
+    } while (!(await isAllowed(allowed)));
+    for (const free of FURTHER_MEBIBYTES) {
+      if (!(await isAllowed(free))) expect(free, refusal).toBeLessThan(AMPLE_MEBIBYTES);
     }
     console.log(`allowed from ${allowed} MiB on`);
   },
