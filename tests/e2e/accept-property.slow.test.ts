@@ -34,7 +34,8 @@ import { takenInTurn } from "../support/turns.ts";
  * KVORUM_SEED repeats a round, and KVORUM_SEEDS makes more.
  */
 const { KVORUM_SEEDS } = process.env;
-const SEEDS = testSeeds(4, { fixed: 0 });
+/** A release's check has every engine and every beginning, so it needs no more seeds. */
+const SEEDS = isSeedGiven() || KVORUM_SEEDS ? testSeeds(1, { fixed: 0 }) : [0, 1, 2, 3];
 const READS_PER_ROUND = 3 * DAMAGE_KINDS.length;
 const ROOT = { username: "root", password: "root's password" };
 
@@ -303,6 +304,7 @@ async function readRound(fixture: Fixture, seed: number): Promise<void> {
 }
 
 describe.each(takenInTurn(diskEngines()))("with %s", (engine) => {
+  // accept-sources.slow.test.ts has every beginning in every run.
   const beginnings = takenInTurn(Object.keys(BEGINNINGS));
   const fixtures = new Map<string, Promise<Fixture>>();
   const fixtureFor = (seed: number, beginning: string) => {
@@ -326,7 +328,8 @@ describe.each(takenInTurn(diskEngines()))("with %s", (engine) => {
         outcomes[outcome] = (outcomes[outcome] ?? 0) + 1;
       });
     }
-    for (const seed of KVORUM_SEEDS ? seeds : takenInTurn(seeds)) {
+    const ownSeed = seeds[Object.keys(BEGINNINGS).indexOf(beginning) % seeds.length]!;
+    for (const seed of KVORUM_SEEDS ? seeds : [ownSeed]) {
       testFor(beginning)(`only the founding snapshot is taken, seed ${seed}`, async () => {
         const found = await round(await fixtureFor(seed, beginning), seed, salvageFromBefore);
         const outcome = `with sources from before: ${found}`;

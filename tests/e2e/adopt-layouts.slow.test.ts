@@ -3,7 +3,9 @@ import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { ADOPT, convertToEtcd, etcdOf, fingerprintOf } from "../support/etcd-adoption.ts";
+import { onceEach } from "../support/once-each.ts";
 import { startEtcd, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
@@ -14,10 +16,15 @@ const isRootOnLinux = process.platform === "linux" && process.getuid?.() === 0;
 const testAsRoot = isRootOnLinux ? test : testUnless("only root on Linux can mount");
 const TIMEOUT_MS = 180_000;
 
-async function stoppedEtcd() {
-  const server = await startEtcd(etcd);
+const original = onceEach(async (path: string) => {
+  const server = await startEtcd(path);
   await server.stop();
-  const { dataDir } = server;
+  return server.dataDir;
+});
+
+async function stoppedEtcd() {
+  const dataDir = join(scratchDirectory("etcd"), "data");
+  copyDirectory(await original(etcd), dataDir);
   return { dataDir, at: (path: string) => join(dataDir, "member", path) };
 }
 

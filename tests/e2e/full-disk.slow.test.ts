@@ -49,7 +49,7 @@ function useDisk(fileSystem: FileSystemName | "tmpfs" = "tmpfs"): string {
 }
 
 const usable = usableFileSystems("full disks");
-const fileSystems = takenInTurn(["tmpfs" as const, ...usable], 2);
+const fileSystems = takenInTurn(["tmpfs" as const, ...usable]);
 const cases = takenInTurn(["lmdb", "leveldb", "sqlite", "memory"]).flatMap((engine) =>
   fileSystems.map((fileSystem) => [fileSystem, engine] as const),
 );

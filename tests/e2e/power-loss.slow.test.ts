@@ -9,6 +9,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { promoted } from "../support/cluster-faults.ts";
 import { diskEngines } from "../support/engines.ts";
+import { onceEach } from "../support/once-each.ts";
 import { PowerDisk, powerFileSystems } from "../support/power-disk.ts";
 import { startKvorum } from "../support/processes.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
@@ -28,12 +29,15 @@ function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
   return promisify(execFile)(path, args);
 }
 
+const prng = createPrng(1);
+const VALUES = Array.from({ length: PUTS }, () => {
+  const words = new Uint32Array(VALUE_BYTES / 4).map(() => prng.below(2 ** 32));
+  return Buffer.from(words.buffer);
+});
+
 /** @returns the hash of the store */
 async function fill(rpc: Rpc): Promise<number> {
-  const prng = createPrng(1);
-  for (let i = 0; i < PUTS; i++) {
-    const words = new Uint32Array(VALUE_BYTES / 4).map(() => prng.below(2 ** 32));
-    const value = Buffer.from(words.buffer);
+  for (const [i, value] of VALUES.entries()) {
     await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
   }
   return hashOf(rpc);
@@ -42,6 +46,13 @@ async function fill(rpc: Rpc): Promise<number> {
 async function hashOf(rpc: Rpc): Promise<number> {
   return (await rpc.call(maintenance.hashKV, { revision: 0 })).hash;
 }
+
+/** A member that the tests only take snapshots of. It is ended with the file. */
+const sourceOn = onceEach(async (engine: string) => {
+  const { endpoint } = await startKvorum(engine);
+  const rpc = new Rpc(endpoint);
+  return { endpoint, hash: await fill(rpc).finally(() => rpc.close()) };
+});
 
 const CASES = ENGINES.flatMap((engine) =>
   (canCutPower ? fileSystems : ["ext4" as const]).map((name) => [engine, name] as const),
@@ -57,12 +68,12 @@ describe.each(CASES)("with %s on %s a power loss", (engine, fileSystem) => {
   /** Starts a node, and kills it behind `use`. */
   async function withNode<Result>(
     dataDir: string,
-    use: (rpc: Rpc, endpoint: string) => Promise<Result>,
+    use: (rpc: Rpc) => Promise<Result>,
   ): Promise<Result> {
     const node = await startKvorum(engine, { dataDir });
     const rpc = new Rpc(node.endpoint);
     try {
-      return await use(rpc, node.endpoint);
+      return await use(rpc);
     } finally {
       rpc.close();
       await node.stop("SIGKILL");
@@ -73,11 +84,8 @@ describe.each(CASES)("with %s on %s a power loss", (engine, fileSystem) => {
     const directory = scratchDirectory("power");
     const disk = diskAt(directory);
     const [file, dataDir] = [join(directory, "saved.db"), join(directory, "restored", "data")];
-    const hash = await withNode(scratchDirectory("source"), async (rpc, endpoint) => {
-      const filled = await fill(rpc);
-      await run("kvorumctl", "--endpoints", endpoint, "snapshot", "save", file);
-      return filled;
-    });
+    const { endpoint, hash } = await sourceOn("lmdb");
+    await run("kvorumctl", "--endpoints", endpoint, "snapshot", "save", file);
     disk.cutPower();
     expect(readdirSync(directory)).toContain("saved.db");
 

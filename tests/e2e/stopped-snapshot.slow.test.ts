@@ -1,5 +1,4 @@
 import {
-  cpSync,
   existsSync,
   mkdirSync,
   readdirSync,
@@ -15,6 +14,7 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, test } from "vitest";
 import { type RunOptions, run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
 import { startKvorum } from "../support/processes.ts";
 import { kv, lease, put, Rpc, range } from "../support/rpc.ts";
 
@@ -45,8 +45,7 @@ const save = (name: string, more: string[] = [], options: RunOptions = {}) =>
   );
 
 function copy(from: string, to: string): void {
-  rmSync(at(to), { recursive: true, force: true });
-  cpSync(at(from), at(to), { recursive: true, verbatimSymlinks: true });
+  copyDirectory(at(from), at(to));
 }
 
 let stored: unknown;
@@ -172,7 +171,7 @@ test("no file of the member is taken for the snapshot's", async () => {
 
 test("a restore sees a log whose path leads through the new directory", async () => {
   await save("member");
-  cpSync(at("member/member/wal"), at("old-wal"), { recursive: true });
+  copy("member/member/wal", "old-wal");
   const places = ["--data-dir", at("new"), "--wal-dir", `${at("new")}/../old-wal`];
   const { err } = await run(kvorumutl, ["snapshot", "restore", at("member.snap"), ...places]);
   expect([err, existsSync(at("old-wal"))]).toEqual([

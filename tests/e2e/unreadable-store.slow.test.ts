@@ -1,10 +1,11 @@
-import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { Client, compare, op } from "@kvorum/client";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
 
 /**
  * A member whose records can't be read any more, in a process that goes on after its fault. An error
@@ -69,7 +70,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   dataDir = join(scratchDirectory("unreadable"), "data");
-  cpSync(filled, dataDir, { recursive: true });
+  copyDirectory(filled, dataDir);
   await start();
   writeFileSync(mark(), "");
 });
