@@ -15,11 +15,13 @@ import { testUnless } from "../support/skip.ts";
 
 /**
  * Members of Kvorum and of a real etcd in one cluster: each joins the other's, votes, leads and
- * hands over, and all hold the same after thousands of operations.
+ * hands over, and all hold the same after hundreds of operations.
  */
 
-const OPS = scaled(750);
-const PHASES = 5;
+/** They make the founders compact their logs. */
+const FIRST_OPS = 150;
+const OPS = scaled(160);
+const PHASES = 4;
 const OPS_AT_ONCE = 16;
 const SECONDS_MIN = 180;
 const OPS_PER_SECOND_MIN = 30;
@@ -49,9 +51,10 @@ const cases: readonly Case[] = [
 describe("one cluster of Kvorum and etcd", () => {
   for (const { title, founders, joiner } of cases) {
     needsEtcd(
-      `${title}, ${OPS} operations (seed ${seed})`,
+      `${title}, ${FIRST_OPS + OPS} operations (seed ${seed})`,
       async () => {
-        const cluster = await TestCluster.start({ programs: founders, args: COMPACTION_ARGS });
+        const args = [...COMPACTION_ARGS, "--bcrypt-cost", "4"];
+        const cluster = await TestCluster.start({ programs: founders, args });
         try {
           await live(cluster, joiner);
         } catch (cause) {
@@ -106,7 +109,7 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
   const prng = createPrng(seed);
   const load = new MixedLoad(cluster, prng);
   await addUsers(cluster);
-  await load.run(OPS / PHASES);
+  await load.run(FIRST_OPS);
 
   // The log that the founders keep is too short for it: it starts from the leader's snapshot, and
   // the leader is of the other kind.

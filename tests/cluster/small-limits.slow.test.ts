@@ -24,7 +24,7 @@ const seed = testSeed();
 const rounds = scaled(1);
 const engines =
   process.env.KVORUM_SMALL_BACKENDS?.split(",") ??
-  takenInTurn(["lmdb", "leveldb", "sqlite"], 2).map((name, i) =>
+  takenInTurn(["lmdb", "leveldb", "sqlite"]).map((name, i) =>
     (seed + i) % 2 === 0 ? name : `${name}?values=zstd`,
   );
 
@@ -92,9 +92,12 @@ test(
   async () => {
     const prng = createPrng(seed);
     const programs = [kvorumOn("lmdb"), ...engines.map((engine) => withSmallLimits(engine, prng))];
+    // A third member keeps the quorum, and takes requests, while another is down.
+    if (programs.length < 3) programs.push(kvorumOn("lmdb"));
     const cluster = await TestCluster.start({ programs, args: [...ARGS, NO_REPAIR] });
-    const [reference, ...small] = cluster.members as [ClusterMember, ...ClusterMember[]];
-    const load = new CheckedLoad(small, reference, prng);
+    const [reference, ...others] = cluster.members as [ClusterMember, ...ClusterMember[]];
+    const small = others.slice(0, engines.length);
+    const load = new CheckedLoad([...small, ...others], reference, prng);
     const watches = new CheckedWatches(reference, prng);
     const aWhile = () => load.progress(RESPONSES / 2 + prng.below(RESPONSES));
     const seen = { startsByCheckpoint: 0, snapshots: 0 };

@@ -25,7 +25,7 @@ const BULK_PUTS_MAX = 120;
 const CLIENTS = 6;
 const PAUSE_MS = 10;
 /** A client's pause between requests while nobody waits for responses, as when a member starts. */
-const REST_MS = 250;
+const REST_MS = 600;
 /** A client then goes on with another request; no test fails by it. */
 const ATTEMPT_TIMEOUT_MS = 10_000;
 const PROGRESS_WITHIN_MS = 120_000;

@@ -3,6 +3,7 @@ import { eventually, kvorumOn, TestCluster } from "./cluster.ts";
 import { COMPACTION_ARGS } from "./cluster-faults.ts";
 import { sleep } from "./cluster-load.ts";
 import type { ClusterMember } from "./cluster-member.ts";
+import { Pace } from "./cluster-pace.ts";
 import { PowerDisk, powerFileSystems } from "./power-disk.ts";
 import { deleteRange, kv, put } from "./rpc.ts";
 
@@ -11,7 +12,7 @@ const VALUE_BYTES_MAX = 900;
 /** More entries than the leader keeps: who missed them needs a snapshot. */
 const ENTRIES_BEYOND_LOG = 250;
 const WRITERS = 6;
-const WRITER_REST_MS = 100;
+const WRITER_REST_MS = 500;
 /** A writer then turns to the next member; no test fails by it. */
 const ATTEMPT_TIMEOUT_MS = 3_000;
 const FILL_DEADLINE_MS = 60_000;
@@ -192,7 +193,7 @@ class ScatteredLoad {
   #writers: Promise<void>[] = [];
   #isStopped = true;
   /** At full speed only while a test waits for writes or for the moment of a kill. */
-  #skipsPauses = false;
+  readonly #pace = new Pace(WRITER_REST_MS);
   acknowledged = 0;
 
   constructor(cluster: TestCluster, prng: Prng) {
@@ -218,6 +219,7 @@ class ScatteredLoad {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
+    this.#pace.wake();
     await Promise.all(this.#writers);
     this.#writers = [];
   }
@@ -231,11 +233,8 @@ class ScatteredLoad {
     );
   }
 
-  async hurried(wait: () => Promise<unknown>): Promise<void> {
-    this.#skipsPauses = true;
-    await wait().finally(() => {
-      this.#skipsPauses = false;
-    });
+  hurried(wait: () => Promise<unknown>): Promise<void> {
+    return this.#pace.hurried(wait);
   }
 
   async #run(place: number): Promise<void> {
@@ -246,10 +245,10 @@ class ScatteredLoad {
         if (member === undefined) throw new Error("no member runs");
         await this.#write(member);
         this.acknowledged++;
-        if (!this.#skipsPauses) await sleep(WRITER_REST_MS);
+        if (!this.#isStopped) await this.#pace.rest();
       } catch {
         place++;
-        await sleep(20);
+        await sleep(50);
       }
     }
   }
