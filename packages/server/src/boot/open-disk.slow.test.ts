@@ -4,7 +4,7 @@ import { BackendError, loadEngine, type Op } from "@kvorum/backends";
 import { hex16 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { storeName } from "../data-dir/data-dir-paths.ts";
 import { writePosition } from "../data-dir/stores/position.ts";
 import { segmentName } from "../data-dir/wal/segment-name.ts";
@@ -28,7 +28,8 @@ const logger = recordingLogger((_, message, fields) => {
 const at = (name: string) => join(dataDir, "member", name);
 
 function options(given: Partial<MemberOptions> = {}): MemberOptions {
-  return bootOptions({ fs: nodeFileSystem, dataDir, engine, logger, unsafeNoSync: true, ...given });
+  const cheap = { unsafeNoSync: true, walSegmentBytes: 65_536 };
+  return bootOptions({ fs: nodeFileSystem, dataDir, engine, logger, ...cheap, ...given });
 }
 
 async function start(given: Partial<MemberOptions> = {}): Promise<number> {
@@ -43,11 +44,11 @@ function fill(name: string): void {
   files.writeFileSync(join(at(name), "some"), "bytes");
 }
 
-/** A member whose log begins at a snapshot. */
-beforeEach(async () => {
-  dataDir = scratchDirectory("disk");
-  log = "";
-  const disk = await openDisk(options());
+/** A member whose log begins at a snapshot. Each test gets a copy. */
+const original = scratchDirectory("original");
+
+beforeAll(async () => {
+  const disk = await openDisk(options({ dataDir: original }));
   const ops: Op[] = [];
   writePosition((bucket, key, value) => ops.push({ bucket, key, value }), POSITION);
   await disk.backend.commit(ops);
@@ -58,6 +59,11 @@ beforeEach(async () => {
   await disk.log.wal.append({ term: 2, vote: 0n, commit: POSITION.index }, [], { sync: true });
   await disk.backend.close();
   await closeDisk(disk);
+});
+beforeEach(() => {
+  dataDir = scratchDirectory("disk");
+  files.cpSync(original, dataDir, { recursive: true });
+  log = "";
 });
 
 describe("a store that engine.json does not name", () => {

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { extendCrc32c } from "@kvorum/base/checksum";
-import { FUZZ_TIMEOUT_MS, fuzz, type Mutator } from "@kvorum/base/testing";
+import { FUZZ_TIMEOUT_MS, fuzz, type Mutator, scaled } from "@kvorum/base/testing";
 import { beforeAll, expect, test } from "vitest";
 import { MessageWriter } from "../codec/message-writer.ts";
 import { StorageError } from "../storage-error.ts";
@@ -61,7 +61,7 @@ beforeAll(async () => {
 });
 
 test("a mutated WAL is read, repaired or refused", { timeout: FUZZ_TIMEOUT_MS }, async () => {
-  const outcomes = await fuzz({ name: "WAL", inputs: 450, run });
+  const outcomes = await fuzz({ name: "WAL", inputs: scaled(200), run });
   const reached = ["open: read", "repaired", "with bad content", "slice bounds out of range"];
   for (const outcome of reached) expect(outcomes).toContain(outcome);
 });

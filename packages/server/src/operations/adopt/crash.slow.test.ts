@@ -1,3 +1,4 @@
+import { hash } from "node:crypto";
 import {
   type CrashMode,
   type File,
@@ -9,7 +10,14 @@ import { describe, expect, test } from "vitest";
 import { hasEtcdDatabase } from "../../data-dir/foreign-data.ts";
 import { makeEntries, SYNC } from "../../data-dir/wal/test-support.ts";
 import { Wal } from "../../data-dir/wal/wal.ts";
-import { DATABASE, etcdDirectory, PATHS, SNAPSHOT_INDEX, TERM } from "./testing/etcd-directory.ts";
+import {
+  DATABASE,
+  etcdDirectory,
+  filesOf,
+  PATHS,
+  SNAPSHOT_INDEX,
+  TERM,
+} from "./testing/etcd-directory.ts";
 import {
   adopt,
   adopted,
@@ -69,6 +77,8 @@ describe.each([
   ["the way back with a replaced tail and --wal-dir", withReplacedTail, goBack],
 ] as const)("either server finds all data after %s", (_, make, run) => {
   const walDir = make === withReplacedTail ? WAL_DIR : undefined;
+  /** A power loss leaves only durable files, and many steps leave the same ones. */
+  const checkedDisks = new Set<string>();
 
   test.each<CrashMode | "ENOSPC">(["keep", "drop", "tear", "ENOSPC"])(
     "is cut off (%s) at any step",
@@ -89,6 +99,12 @@ describe.each([
           // etcd would make an empty database where there is none.
           if (make !== withoutLinks) expect(await fs.stat(DATABASE), `step ${step}`).toBeDefined();
           owners.add(await hasEtcdDatabase(fs, PATHS));
+          if (isCut && (fault === "drop" || fault === "tear")) {
+            const disk = hash("sha256", `${finds.name} ${await filesOf(fs, "/")}`);
+            // The files are the same for both servers, so the other has seen them too.
+            if (checkedDisks.has(disk)) break;
+            checkedDisks.add(disk);
+          }
           expect(await finds(fs, walDir), `step ${step}, ${finds.name}`).toEqual(whole);
           // A power loss must not undo what that start has done.
           fs = fs.crash("drop");

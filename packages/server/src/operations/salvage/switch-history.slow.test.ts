@@ -2,9 +2,10 @@ import type { Op } from "@kvorum/backends";
 import { type CrashMode, type FileSystem, MemoryFileSystem, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { encodeKeyValue, encodeRevisionKey, revisionKeyMain } from "@kvorum/mvcc";
-import { expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
 import { bootOptions } from "../../boot/testing/boot-options.ts";
+import * as limits from "../../data-dir/limits.ts";
 import { writePosition } from "../../data-dir/stores/position.ts";
 import { writeDigest } from "../../state-machine/store/testing/write-digest.ts";
 import { fileEngine } from "../convert/testing/file-engine.ts";
@@ -14,7 +15,14 @@ import { recordsIn } from "./survey.ts";
 
 const POSITION = { index: 200, term: 2 };
 const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+const SEGMENT_BYTES = 4096;
 const lock = async () => ({ release: async () => {} });
+
+// A salvage has no option for this, and the simulated disk keeps track of each sector of a segment.
+beforeAll(() => {
+  vi.spyOn(limits, "SEGMENT_BYTES", "get").mockReturnValue(SEGMENT_BYTES as never);
+});
+afterAll(() => void vi.restoreAllMocks());
 
 async function withDisk<Result>(
   { fs, dataDir }: { readonly fs: FileSystem; readonly dataDir: string },
@@ -22,7 +30,7 @@ async function withDisk<Result>(
 ): Promise<Result> {
   const engine = fileEngine("files", fs);
   const disk = await openDisk(
-    bootOptions({ fs, engine, dataDir, lockDirectory: lock, walSegmentBytes: 4096 }),
+    bootOptions({ fs, engine, dataDir, lockDirectory: lock, walSegmentBytes: SEGMENT_BYTES }),
   );
   try {
     return await use(disk);

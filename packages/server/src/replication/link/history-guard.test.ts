@@ -27,6 +27,25 @@ interface Setting {
   readonly hasOlderEpochs?: boolean;
 }
 
+/** A long log's record takes long to make, and several members have the same. */
+const records = new Map<string, Uint8Array | undefined>();
+
+/** What a store keeps of the epochs that its history has dropped. */
+function olderEpochsOf(terms: Record<number, number[]>): Uint8Array | undefined {
+  return records.getOrInsertComputed(JSON.stringify(terms), () => {
+    let record: Uint8Array | undefined;
+    const store: EpochStore = {
+      get: () => record,
+      put(_bucket, _key, value) {
+        record = value;
+      },
+    };
+    const witness = new AppliedHistory(new SimulatedClock(), new HistoryBuilder().build());
+    for (const entry of logOf(terms)) witness.applying(entry, 1, store);
+    return record;
+  });
+}
+
 /** One of three voters. */
 function memberOf(id: bigint, terms: Record<number, number[]>, setting: Setting = {}) {
   const { published = [], knownFrom = 1, leader = 0n } = setting;
@@ -43,20 +62,12 @@ function memberOf(id: bigint, terms: Record<number, number[]>, setting: Setting 
   const reads: { ready(): void; failed(): void }[] = [];
   const stored = new HistoryBuilder(builder.build());
   stored.cutTo(setting.appliedCount ?? builder.index);
-  let record: Uint8Array | undefined;
-  const store: EpochStore = {
-    get: () => record,
-    put(_bucket, _key, value) {
-      record = value;
-    },
-  };
+  const record = setting.hasOlderEpochs ? olderEpochsOf(terms) : undefined;
   const applied = new AppliedHistory(clock, stored.build());
-  const witness = new AppliedHistory(clock, new HistoryBuilder().build());
-  for (const entry of setting.hasOlderEpochs ? logOf(terms) : []) witness.applying(entry, 1, store);
   const guard = new HistoryGuard({
     id,
     applied,
-    get: store.get,
+    get: () => record,
     logged: builder.build(),
     publishedInLog: new Set(),
     member: {

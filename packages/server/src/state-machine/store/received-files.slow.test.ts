@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { etcdserverpb } from "@kvorum/api";
@@ -32,23 +33,6 @@ let received: ReceivedStores;
 let leader: Member;
 const members: Member[] = [];
 
-beforeEach(async () => {
-  path = scratchDirectory("files");
-  dataDir = await openDataDir({ fs, dataDir: join(path, "follower"), engine: engine.name });
-  received = new ReceivedStores({ fs, engine, dataDir, warn: expect.fail }, 0);
-  const directory = join(path, "db");
-  leader = await memberOn(await engine.open({ directory }), directory);
-  await change(1);
-});
-afterEach(async () => {
-  for (const { store, buffered } of members.splice(0)) {
-    await store.close();
-    await buffered.close();
-  }
-  await received.close();
-  await dataDir.release();
-});
-
 type Member = OpenedStore & { readonly log: () => string };
 
 /** Writes a checkpoint when `beforeStop` is called, and at no other time. */
@@ -73,9 +57,7 @@ async function change(seed: number): Promise<void> {
   const random = createPrng(seed);
   for (let i = 0; i < KEYS; i++) {
     const key = Buffer.from(`k${random.below(KEYS)}`);
-    const value = Buffer.from(
-      Uint32Array.from({ length: 1_000 }, () => random.below(2 ** 30)).buffer,
-    );
+    const value = createHash("shake128", { outputLength: 4_000 }).update(`${seed} ${i}`).digest();
     if (i % 5 === 0) leader.store.deleteRange({ ...DELETE, key });
     else leader.store.put({ ...PUT, key, value });
     if (i % 300 === 0) await leader.buffered.flush();
@@ -115,6 +97,23 @@ const leftovers = async () => {
 };
 
 describe("a leader's files", () => {
+  beforeEach(async () => {
+    path = scratchDirectory("files");
+    dataDir = await openDataDir({ fs, dataDir: join(path, "follower"), engine: engine.name });
+    received = new ReceivedStores({ fs, engine, dataDir, warn: expect.fail }, 0);
+    const directory = join(path, "db");
+    leader = await memberOn(await engine.open({ directory }), directory);
+    await change(1);
+  });
+  afterEach(async () => {
+    for (const { store, buffered } of members.splice(0)) {
+      await store.close();
+      await buffered.close();
+    }
+    await received.close();
+    await dataDir.release();
+  });
+
   test("are its store of one moment, whatever it commits and compacts meanwhile", async () => {
     const expected = await contentOf(leader);
     const held = await hold();

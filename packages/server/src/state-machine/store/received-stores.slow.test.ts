@@ -13,7 +13,8 @@ import { type ByteSource, recordStream } from "@kvorum/backends/recordstream";
 import { bigintToBytes, utf8 } from "@kvorum/base";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { ArrivingIndex } from "@kvorum/mvcc";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type DataDir, openDataDir } from "../../data-dir/data-dir.ts";
 import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
 import { writePosition } from "../../data-dir/stores/position.ts";
@@ -234,10 +235,17 @@ describe("a leader's db file", () => {
   });
 
   test("of a large store gets a checkpoint as it is imported", async () => {
+    const { write } = ArrivingIndex.prototype;
+    const lowered = vi.spyOn(ArrivingIndex.prototype, "write");
+    onTestFinished(() => lowered.mockRestore());
+    // Here a store is large from 100 kB on.
+    lowered.mockImplementation(function (this: ArrivingIndex, location) {
+      return write.call(this, location, 100_000);
+    });
     const value = keyValueOf("v".repeat(1 << 20));
     const keyAt = (main: number) => Buffer.concat([bigintToBytes(BigInt(main)), KEY.subarray(8)]);
     await leader.commit(
-      Array.from({ length: 260 }, (_, i) => ({ bucket: "key", key: keyAt(3 + i), value })),
+      Array.from({ length: 3 }, (_, i) => ({ bucket: "key", key: keyAt(3 + i), value })),
     );
     await receive(INDEX);
     const { backend, directory } = await buildFromReceived(context, INDEX);
@@ -245,7 +253,7 @@ describe("a leader's db file", () => {
     expect(await readdir(dataDir.memberDirectory)).toContain(
       `checkpoint-${basename(directory)}.index`,
     );
-  }, 120_000);
+  });
 });
 
 test("an engine that has not asked for compressed values stores them plain", async () => {

@@ -4,7 +4,16 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { apiError, etcdserverpb } from "@kvorum/api";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { Store } from "@kvorum/mvcc";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import {
+  afterEach,
+  beforeAll,
+  beforeEach,
+  describe,
+  expect,
+  onTestFinished,
+  test,
+  vi,
+} from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../embed.ts";
 import { ReadIndexQueue } from "../../replication/consensus/read-index.ts";
 import { openWebSocket } from "../gateway/testing/open-websocket.ts";
@@ -30,7 +39,12 @@ async function ask(path: string, request: object, token = root) {
   const headers: Record<string, string> = token === undefined ? {} : { authorization: token };
   const init = { method: "POST", body: JSON.stringify(request), headers };
   const response = await fetch(`http://${server.endpoints[0]}/v3/${path}`, init);
-  return (await response.json()) as { token?: string; message?: string };
+  return (await response.json()) as {
+    token?: string;
+    message?: string;
+    users?: string[];
+    roles?: string[];
+  };
 }
 
 const logIn = async (name: string, password = "pw") =>
@@ -59,20 +73,44 @@ async function watch(name: string, token?: string) {
   return stream;
 }
 
-/** Starts a member with authentication off. ann may read a/ and b/, by a role for each. */
-async function start(kind: string): Promise<void> {
+/** Starts the member of a group of tests. @returns what stops it */
+async function start(kind: string): Promise<() => Promise<void>> {
   const directory = scratchDirectory("revoked");
   writeFileSync(join(directory, "key"), "k".repeat(32));
   const jwt = `jwt,sign-method=HS256,priv-key=${join(directory, "key")}`;
   const flags = { "bcrypt-cost": "4", "auth-token": kind === "jwt" ? jwt : "simple" };
   server = await startEmbedded({ backend: "memory", flags });
-  onTestFinished(() => server.stop());
-  for (const name of ["root", "ann"]) await asRoot("auth/user/add", { name, password: "pw" });
-  await asRoot("auth/user/grant", { user: "root", role: "root" });
+  return () => server.stop();
+}
+
+/** Makes a request while authentication is off. */
+async function arrange(path: string, request: object): Promise<void> {
+  expect(await ask(path, request)).not.toHaveProperty("message");
+}
+
+/** Turns authentication off, and removes all keys, users and roles. */
+async function clear(): Promise<void> {
+  const token = (await logIn("root")) ?? (await logIn("root", "new"));
+  await ask("auth/disable", {}, token);
+  root = undefined;
+  await arrange("kv/deleterange", { key: btoa("\0"), range_end: btoa("\0") });
+  for (const name of (await ask("auth/user/list", {})).users ?? []) {
+    await arrange("auth/user/delete", { name });
+  }
+  for (const role of (await ask("auth/role/list", {})).roles ?? []) {
+    await arrange("auth/role/delete", { role });
+  }
+}
+
+/** Authentication is off, and ann may read a/ and b/, by a role for each. */
+async function setUp(): Promise<void> {
+  await clear();
+  for (const name of ["root", "ann"]) await arrange("auth/user/add", { name, password: "pw" });
+  await arrange("auth/user/grant", { user: "root", role: "root" });
   for (const name of ["a", "b"]) {
-    await asRoot("auth/role/add", { name });
-    await asRoot("auth/role/grant", { name, perm: { permType: "READ", ...prefix(name) } });
-    await asRoot("auth/user/grant", { user: "ann", role: name });
+    await arrange("auth/role/add", { name });
+    await arrange("auth/role/grant", { name, perm: { permType: "READ", ...prefix(name) } });
+    await arrange("auth/user/grant", { user: "ann", role: name });
   }
 }
 
@@ -86,8 +124,9 @@ const LOSSES: [path: string, request: object][] = [
 
 describe.each(["simple", "jwt"])("with %s tokens", (kind) => {
   let ann: string;
+  beforeAll(() => start(kind));
   beforeEach(async () => {
-    await start(kind);
+    await setUp();
     await asRoot("auth/enable");
     await put("a/leader");
     ann = await logIn("ann");
@@ -151,7 +190,22 @@ describe.each(["simple", "jwt"])("with %s tokens", (kind) => {
 });
 
 describe("a call that waits", () => {
-  beforeEach(() => start("simple"));
+  beforeAll(() => start("simple"));
+  beforeEach(setUp);
+
+  /** Runs `change` while the next call waits for its member to catch up. */
+  function whileCatchingUp(change: () => Promise<void>): void {
+    const { wait } = ReadIndexQueue.prototype;
+    const spy = vi.spyOn(ReadIndexQueue.prototype, "wait");
+    spy.mockImplementation(async function (this: ReadIndexQueue, owner) {
+      // The member's own periodic read is no call.
+      if (owner.isProbe !== true) {
+        spy.mockRestore();
+        await change();
+      }
+      wait.call(this, owner);
+    });
+  }
 
   test("for events from before auth enable is denied", async () => {
     await put("a/leader");
@@ -229,26 +283,12 @@ describe("a call that waits", () => {
   ];
 
   test.each(ADMINISTRATION)("to learn of auth enable refuses %s by nobody", async (path, body) => {
-    const { wait } = ReadIndexQueue.prototype;
-    vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
-      this: ReadIndexQueue,
-      owner,
-    ) {
-      await asRoot("auth/enable");
-      wait.call(this, owner);
-    });
+    whileCatchingUp(() => asRoot("auth/enable"));
     expect((await ask(path, body)).message).toBe("etcdserver: user name is empty");
   });
 
   test("to learn of auth enable sends no snapshot to nobody", async () => {
-    const { wait } = ReadIndexQueue.prototype;
-    vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
-      this: ReadIndexQueue,
-      owner,
-    ) {
-      await asRoot("auth/enable");
-      wait.call(this, owner);
-    });
+    whileCatchingUp(() => asRoot("auth/enable"));
     expect(JSON.stringify(await ask("maintenance/snapshot", {}))).toContain(DENIED);
   });
 
@@ -263,14 +303,7 @@ describe("a call that waits", () => {
     async (path, request) => {
       await asRoot("auth/enable");
       const old = await logIn("root");
-      const { wait } = ReadIndexQueue.prototype;
-      vi.spyOn(ReadIndexQueue.prototype, "wait").mockImplementationOnce(async function (
-        this: ReadIndexQueue,
-        owner,
-      ) {
-        await asRoot("auth/user/changepw", { name: "root", password: "new" });
-        wait.call(this, owner);
-      });
+      whileCatchingUp(() => asRoot("auth/user/changepw", { name: "root", password: "new" }));
       expect((await ask(path, request, old)).message).toBe("etcdserver: invalid auth token");
     },
   );

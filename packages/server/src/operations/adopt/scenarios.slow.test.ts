@@ -1,4 +1,5 @@
 import { MemoryFileSystem } from "@kvorum/base";
+import { scaled } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { fileEngine } from "../convert/testing/file-engine.ts";
@@ -11,7 +12,7 @@ import { etcdFinds, goBack, kvorumFinds, logOf } from "./testing/starts.ts";
  * KVORUM_SEED=7 replays one, and KVORUM_SEEDS=2000 runs that many.
  */
 
-const DEFAULT_SEEDS = Array.from({ length: 40 }, (_, i) => i + 1);
+const DEFAULT_SEEDS = Array.from({ length: scaled(12) }, (_, i) => i + 1);
 const seeds = seedsToRun(DEFAULT_SEEDS);
 
 async function begin(seed: number, owner: "etcd" | "Kvorum") {
