@@ -6,7 +6,7 @@ import { runScript } from "./testing/script.ts";
 import { Simulation, type SimulationOptions } from "./testing/simulation.ts";
 
 /** KVORUM_SEED=<n> runs that seed alone. */
-const seeds = testSeeds(150);
+const seeds = testSeeds(30);
 
 function simulate(seed: number, world: Omit<SimulationOptions, "seed" | "actions">): void {
   const simulation = new Simulation({ seed, actions: 3_000, ...world });

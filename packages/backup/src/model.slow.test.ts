@@ -150,7 +150,8 @@ const LOSSES: Step[] = [
   },
 ];
 
-test.each(testSeeds(12))("seed %i", async (seed) => {
+// Five seeds in a row have each set of faults.
+test.each(testSeeds(5))("seed %i", async (seed) => {
   const hasClockSteps = seed % 3 !== 0;
   const world = new World(seed, { hasClockSteps });
   const faults = [[], ROLLBACKS, LOSSES, LISTINGS, [...ROLLBACKS, ...LOSSES, ...LISTINGS]][
