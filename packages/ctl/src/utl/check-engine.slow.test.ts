@@ -2,6 +2,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import { loadEngine } from "@kvorum/backends";
 import { scratchDirectory } from "@kvorum/base/testing";
 import {
@@ -17,6 +18,7 @@ import { expect, onTestFinished, type TestContext, test } from "vitest";
 import { run } from "../test-support.ts";
 import { kvorumutl } from "./kvorumutl-tool.ts";
 
+const KVORUMUTL = fileURLToPath(new URL("../../bin/kvorumutl.js", import.meta.url));
 const PATIENCE_MS = 300_000;
 
 /** Its name has a space, which the system's list of mounts escapes. */
@@ -90,12 +92,6 @@ test("--only runs no member on an engine whose stores are all the same", async (
   expect(out).toMatch(/^FAILED +new-store.*\nnot checked +member-kill/s);
 });
 
-test("an engine that hangs fails the rule, and ends the check", async () => {
-  const { rules } = await check(writeMutant(scratch(), SPINS), ["reads", "scans", "views"], 15_000);
-  const hung = { status: "failed", reason: expect.stringContaining("hangs") };
-  expect(rules).toMatchObject([hung, hung, { status: "not checked" }]);
-});
-
 test("a secret setting is in no verdict, even if the engine throws it", async () => {
   const backend = writeMutant(scratch(), [
     ['name: "bitcask",', 'name: "bitcask", settings: { url: "" },'],
@@ -107,6 +103,22 @@ test("a secret setting is in no verdict, even if the engine throws it", async ()
   const verdict = await check(`${backend}?url=postgres://app:made-up-word@db/kv`, ["new-store"]);
   expect(verdictText(verdict)).toContain("uncaught exception: Error: (hidden)");
   expect(JSON.stringify(verdict)).not.toContain("made-up-word");
+});
+
+/** Like a loop without end, it never lets the event loop run, but it takes no CPU time. */
+const BLOCKS = SPINS.map(([text]) => {
+  const never = "new Int32Array(new SharedArrayBuffer(4))";
+  return [text, `async write() { Atomics.wait(${never}, 0, 0); },`] as const;
+});
+
+test("an engine that hangs fails the rule, and ends the check", async () => {
+  const { rules } = await check(
+    writeMutant(scratch(), BLOCKS),
+    ["reads", "scans", "views"],
+    15_000,
+  );
+  const hung = { status: "failed", reason: expect.stringContaining("hangs") };
+  expect(rules).toMatchObject([hung, hung, { status: "not checked" }]);
 });
 
 test.each([
@@ -133,16 +145,9 @@ async function hangingOnDisk({ skip }: TestContext) {
     skip();
   }
   const directory = scratch();
-  const options = { backend: writeMutant(directory, SPINS_ON_DISK), scratchDir: directory };
-  const source = (path: string) => JSON.stringify(new URL(path, import.meta.url).href);
-  const script = `
-    import { superviseChecks } from ${source("../../../conformance/src/check/supervisor.ts")};
-    import { interruption } from ${source("./check-engine.ts")};
-    import { processIo } from ${source("../cli/process-io.ts")};
-    const { signal } = interruption(processIo());
-    const options = { ...${JSON.stringify(options)}, only: ["durability"], signal };
-    await superviseChecks({ ...options, stepTimeoutMs: ${PATIENCE_MS} }).catch(() => {});`;
-  const child = spawn(process.execPath, ["--input-type=module", "-e", script], { stdio: "ignore" });
+  const args = ["check-engine", writeMutant(directory, SPINS_ON_DISK), "--only=durability"];
+  const flags = [`--scratch-dir=${directory}`, `--step-timeout=${PATIENCE_MS}ms`];
+  const child = spawn(process.execPath, [KVORUMUTL, ...args, ...flags], { stdio: "ignore" });
   onTestFinished(() => void child.kill("SIGKILL"));
   const pidFile = join(directory, "spinning");
   const pid = () => (existsSync(pidFile) ? readFileSync(pidFile, "utf8") : "");
