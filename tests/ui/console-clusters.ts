@@ -56,8 +56,11 @@ export async function startRealEtcd(): Promise<ConsoleCluster> {
       await etcd.stop();
     },
     async open(page, fragment) {
-      await page.goto(served.address());
-      await page.waitForURL(/\/ui\//);
+      // As at a member, a tab that shows the console already is not loaded anew.
+      if (!page.url().startsWith(`${served.address().split("#")[0]}ui/`)) {
+        await page.goto(served.address());
+        await page.waitForURL(/\/ui\//);
+      }
       await page.evaluate(`location.hash = ${JSON.stringify(fragment)}`);
     },
   };

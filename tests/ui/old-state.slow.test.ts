@@ -1,10 +1,10 @@
 import { reservePort } from "@kvorum/base/testing";
 import type { Browser, Page } from "playwright-core";
-import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { testUnless } from "../support/skip.ts";
 import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.ts";
-import { launchBrowser, noBrowser } from "./support.ts";
+import { launchBrowser, noBrowser, resetTab } from "./support.ts";
 
 /**
  * The cluster changes or stops behind an open console, which must not show old state as current.
@@ -18,11 +18,9 @@ let page: Page;
 beforeAll(async () => {
   if (noBrowser !== undefined) return;
   [browser, cluster] = await Promise.all([launchBrowser(), startEngines(["lmdb"])]);
+  page = await browser.newPage();
 });
-beforeEach(async () => {
-  if (noBrowser === undefined) page = await browser.newPage();
-});
-afterEach(() => page?.close());
+beforeEach(() => resetTab(page));
 afterAll(async () => {
   await Promise.all([browser?.close(), cluster?.stop()]);
 });
@@ -38,6 +36,16 @@ async function openAt(key: string, ...values: readonly string[]): Promise<void> 
   for (const value of values) await put(cluster, key, value);
   await cluster.open(page, `/keys/${key}`);
   await page.getByText(values.length === 0 ? "There is no such key" : "Value size").waitFor();
+}
+
+/** For a test that installs a clock, or whose cluster ends with it. */
+async function useOwnTab(): Promise<void> {
+  const shared = page;
+  page = await browser.newPage();
+  onTestFinished(async () => {
+    await page.close();
+    page = shared;
+  });
 }
 
 async function revisionNow(): Promise<string> {
@@ -234,6 +242,7 @@ inBrowser("the console follows the leader, and warns of a frozen or lone member"
   const two = await TestCluster.start({ programs: ["memory", "memory"].map(kvorumOn) });
   onTestFinished(() => two.stop("SIGKILL"));
   await two.leader();
+  await useOwnTab();
   await page.clock.install();
   await page.goto(`${two.at(0).clientUrl}/ui/#/cluster`);
   const claims = page.getByRole("article").filter({ hasText: "Leads the cluster now" });
@@ -268,6 +277,7 @@ inBrowser("Users shows that somebody else has turned authentication on", async (
   await own.call("auth/user/add", { name: "root", password: "r" });
   await own.call("auth/role/add", { name: "root" });
   await own.call("auth/user/grant", { user: "root", role: "root" });
+  await useOwnTab();
   await own.open(page, "/users");
   await page.getByText("Authentication is off").waitFor();
   await go("Revert");

@@ -13,6 +13,18 @@ const path =
 export const noBrowser =
   path === undefined ? "no Chromium on PATH and none named in KVORUM_TEST_CHROMIUM" : undefined;
 
+/**
+ * Chromium loads its address bar as two web pages for each window, which costs more than most tests
+ * do. A second --disable-features replaces Playwright's, so the later names repeat those.
+ */
+const DISABLED_FEATURES = [
+  ...["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "SpareRendererForSitePerProcess"],
+  ...["AvoidUnnecessaryBeforeUnloadCheckSync", "AvoidCorsURLLoaderRestartOnRedirect"],
+  ...["DestroyProfileOnBrowserClose", "PaintHolding", "ThirdPartyStoragePartitioning"],
+  ...["HttpsUpgrades", "HttpsFirstBalancedModeAutoEnable", "LensOverlay", "MediaRouter"],
+  ...["OptimizationHints", "NetworkTimeServiceQuerying", "AimEnabled", "PreconnectToSearch"],
+];
+
 /** Chromium without a window. Names of `hosts` lead to this machine. */
 export function launchBrowser(
   hosts: readonly string[] = [],
@@ -22,9 +34,30 @@ export function launchBrowser(
   return chromium.launch({
     executablePath: path!,
     ignoreDefaultArgs: hasPageCache ? ["--disable-back-forward-cache"] : [],
-    // Its sandbox does not start for root, as whom containers run.
-    args: ["--no-sandbox", ...(rules === "" ? [] : [`--host-resolver-rules=${rules}`])],
+    args: [
+      // Its sandbox does not start for root, as whom containers run.
+      "--no-sandbox",
+      "--disable-gpu",
+      `--disable-features=${DISABLED_FEATURES}`,
+      ...(rules === "" ? [] : [`--host-resolver-rules=${rules}`]),
+    ],
   });
+}
+
+/** Playwright's default. */
+const VIEWPORT = { width: 1280, height: 720 };
+
+/**
+ * Makes a tab fit for the next test, which costs far less than a new one. It keeps its history and
+ * its context's cookies and clock. It stays at its origin, since another one gets another process.
+ */
+export async function resetTab(page: Page): Promise<void> {
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  if (page.url() === "about:blank") return;
+  await page.goto(new URL("/version", page.url()).href);
+  await page.evaluate("sessionStorage.clear()");
+  await page.setViewportSize(VIEWPORT);
+  await page.mouse.move(0, 0);
 }
 
 /** What the page complained of, violations of its content security policy among them. */
