@@ -69,6 +69,7 @@ it("sweeps over a list, with a new store for each point", async () => {
     "--engines=memory",
     "--workloads=range",
     "--value-size=900,0",
+    "--rate=100",
   );
   expect(report.options.valueBytes).toBe("0, 900");
   // A range checks the length of each value.

@@ -17,14 +17,18 @@ async function options(changes: Partial<ComparisonOptions>): Promise<ComparisonO
     rounds: 1,
     isSecure: false,
     isInterrupted: () => false,
-    load: { ...load, warmupSeconds: 0.1, seconds: 0.3 },
+    load: { ...load, warmupSeconds: 0.05, seconds: 0.15 },
     onStep: () => undefined,
     ...changes,
   };
 }
 
 it("measures three members behind TLS, at the leader and at a follower", async () => {
-  const settings = settingsOf([3], findWorkloads(["put", "range"]));
+  // One cluster serves all rows. The next test has one for each.
+  const settings = settingsOf([3], findWorkloads(["put", "range"])).map((setting) => ({
+    ...setting,
+    isIsolated: false,
+  }));
   const comparison = await runComparison(await options({ settings, isSecure: true }));
   expect(comparison.failures).toEqual([]);
   expect(comparison.runs.map(({ workload }) => workload).sort()).toEqual(

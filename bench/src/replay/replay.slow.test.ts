@@ -4,6 +4,7 @@ import { mvccpb } from "@kvorum/api";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
+import { shortenAdvice } from "../advise/test-script.ts";
 import { runCommand } from "../commands/run-command.ts";
 import type { Comparison } from "../compare/run-record.ts";
 import { startServer } from "../compare/servers/server-process.ts";
@@ -250,7 +251,7 @@ it("notices a server that holds something else than was written", async () => {
 });
 
 const argsOf = (verb: string, ...more: string[]) => [
-  ...[verb, "--no-etcd", "--engines=lmdb", "--rounds=1", "--seconds=0.2", "--warmup=0.02"],
+  ...[verb, "--no-etcd", "--engines=lmdb", "--rounds=1", "--seconds=0.05", "--warmup=0.02"],
   ...["--json", join(directory, "report.json"), "--html", join(directory, "report.html"), ...more],
 ];
 
@@ -282,10 +283,9 @@ it.each(["replay", "advise"])(
     ]);
     fs.writeFileSync(join(directory, "metrics.txt"), METRICS);
     const own = ["--snapshot", file, "--metrics", join(directory, "metrics.txt")];
-    const short =
-      verb === "advise"
-        ? ["--quick", "--connections=2", "--streams=250", "--engines=lmdb,leveldb"]
-        : [];
+    const advising = ["--quick", "--connections=2", "--streams=5", "--engines=lmdb,leveldb"];
+    const short = verb === "advise" ? advising : [];
+    shortenAdvice();
     const { runs, options, screen, shown } = await reportOf(argsOf(verb, ...own, ...short));
     const replays = runs.filter(({ workload }) => workload.startsWith("replay"));
     expect(replays.slice(-3).map(({ result }) => result.count > 0)).toEqual([true, true, true]);

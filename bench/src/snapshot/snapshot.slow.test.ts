@@ -9,6 +9,7 @@ import { etcdserverpb, leasepb } from "@kvorum/api";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.ts";
+import { shortenAdvice } from "../advise/test-script.ts";
 import { runCommand } from "../commands/run-command.ts";
 import type { Comparison } from "../compare/run-record.ts";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
@@ -126,13 +127,14 @@ const OBSTACLES: Records = {
 
 it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", async (members) => {
   const value = (i: number) =>
-    createHash("shake256", { outputLength: 10_000 }).update(`${i}`).digest("hex");
+    createHash("shake256", { outputLength: 100 }).update(`${i}`).digest("hex");
   const changes = times(20, (i) => ({
     key: `/secret/\xff${i}`,
     value: `secret${value(i)}`,
     lease: 7n,
   }));
   await save(changes, OBSTACLES);
+  shortenAdvice();
   const before = fs.readFileSync(file);
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   vi.spyOn(process.stderr, "write").mockImplementation(() => true);
@@ -157,7 +159,8 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
 });
 
 it("compares on a snapshot's keys and values, and shows none of them", async () => {
-  await save(times(30, (i) => ({ key: `/secret/${i}`, value: "secret".repeat(i) })));
+  // A server is primed with fewer puts if they are large.
+  await save(times(30, (i) => ({ key: `/secret/${i}`, value: "secret".repeat(200 * i) })));
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   const args = (workloads: string) => [
     "compare",

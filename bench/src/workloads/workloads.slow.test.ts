@@ -45,6 +45,10 @@ function load(overrides: Partial<LoadOptions> = {}): LoadOptions {
   };
 }
 
+/** These wait for their first calls however late those end, so they need hardly any time. */
+const CLOSED_LOOPS = /^(put$|put-alone|range|mixed|txn|ycsb)/;
+const BRIEF = { warmupSeconds: 0.02, seconds: 0.1 };
+
 describe("against a node", () => {
   it.each([
     "put",
@@ -76,7 +80,9 @@ describe("against a node", () => {
   ])("%s", async (name) => {
     const [workload] = findWorkloads([name]);
     // This workload closes its streams at the end, without waiting for late responses.
-    const options = load(name === "lease-keepalive" ? { seconds: 3 } : {});
+    const options = load(
+      name === "lease-keepalive" ? { seconds: 3 } : CLOSED_LOOPS.test(name) ? BRIEF : {},
+    );
     const result = await runWorkload(workload!, { load: options, server: undefined });
     expect(result.errors).toEqual({});
     // The total counts the warm-up too, and what came late on a busy machine.

@@ -19,6 +19,10 @@ async function compare(engines: readonly string[], workloads: readonly string[],
     targets: await Promise.all(engines.map(kvorumTarget)),
     settings: settingsOf([1], findWorkloads(workloads)).map((one) => ({
       ...one,
+      // Only the cache's hit ratio is read from this row.
+      rows: one.rows.map((row) =>
+        row.name === "range" ? { ...row, load: { seconds: 0.1 } } : row,
+      ),
       interleaving: "slices",
     })),
     load: { ...DEFAULT_LOAD, connections: 2, streams: 5, keyCount: 30, warmupSeconds: 0, seconds },
