@@ -2,7 +2,6 @@ import { cpSync, existsSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, test } from "vitest";
-import { takenInTurn } from "../support/turns.ts";
 import {
   expectBuildNamed,
   expectManual,
@@ -74,7 +73,7 @@ describe("the packed package", () => {
     expect(readdirSync(join(folder, "node_modules"))).not.toContain("@kvorum");
   });
 
-  test.each(takenInTurn(["node16", "nodenext", "bundler"]))(
+  test.each(["node16", "nodenext", "bundler"])(
     "has types for strict programs: %s",
     async (kind) => {
       cpSync(join(root, "tests", "package", "types.ts.txt"), join(folder, "types.ts"));
