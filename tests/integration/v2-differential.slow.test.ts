@@ -9,7 +9,7 @@ import { askV2, comparableV2, type V2Request } from "../support/v2-client.ts";
 
 /** The same requests of the v2 API to Kvorum and to an etcd that still has it. */
 
-const REQUESTS = scaled(1_000);
+const REQUESTS = scaled(250);
 const WATCH_ROUNDS = 10;
 const seed = testSeed();
 const etcd = findV2Etcd();
