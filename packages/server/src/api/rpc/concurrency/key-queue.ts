@@ -143,13 +143,18 @@ export function deletion(key: Uint8Array): etcdserverpb.RequestOp {
   return { request: { $case: "requestDeleteRange", value } };
 }
 
-/** The first key found by the range at this index of a transaction. */
-export function foundBy(
+/** The response of the range at this index of a transaction. */
+export function rangeAt(
   { responses }: etcdserverpb.TxnResponse,
   index: number,
-): mvccpb.KeyValue | undefined {
+): etcdserverpb.RangeResponse | undefined {
   const response = responses[index]?.response;
-  return response?.$case === "responseRange" ? response.value.kvs[0] : undefined;
+  return response?.$case === "responseRange" ? response.value : undefined;
+}
+
+/** The first key that this range has found. */
+export function foundBy(txn: etcdserverpb.TxnResponse, index: number): mvccpb.KeyValue | undefined {
+  return rangeAt(txn, index)?.kvs[0];
 }
 
 const NO_BYTES = new Uint8Array(0);

@@ -7,6 +7,7 @@ import {
   leaseOf,
   putOf,
   type QueueServiceOptions,
+  rangeAt,
   rangeOf,
   wasCreatedAt,
 } from "./key-queue.ts";
@@ -52,14 +53,19 @@ export class LockService {
     return this.#keyClaims.use(claim, async (leave) => {
       const joined = await client.txn(caller, {
         compare: [wasCreatedAt(key, 0)],
-        success: [putOf({ key, value: NO_BYTES, lease }), rangeOf(queue.first)],
+        // A new key is the first only if it is alone. To sort a long queue would delay all writes.
+        success: [
+          putOf({ key, value: NO_BYTES, lease }),
+          rangeOf({ ...queue.range, countOnly: true }),
+        ],
         failure: [rangeOf({ key }), rangeOf(queue.first)],
       });
       const createRevision = joined.succeeded
         ? joined.header!.revision
         : foundBy(joined, 0)!.createRevision;
-      const holder = foundBy(joined, 1);
-      const isFirst = holder === undefined || holder.createRevision === createRevision;
+      const isFirst = joined.succeeded
+        ? rangeAt(joined, 1)!.count === 1
+        : foundBy(joined, 1)!.createRevision === createRevision;
       try {
         const header = isFirst
           ? joined.header
