@@ -16,7 +16,6 @@ const NARROWING = /^KVORUM_(TEST_(ENGINES|FILE_SYSTEMS)|SEEDS?|\w+_(ROUNDS|BACKE
 const bin = (name) => join(root, "node_modules", ".bin", name);
 const vitest = (env, flags, options = {}) =>
   run(bin("vitest"), ["run", ...flags], { env: { ...process.env, ...env }, ...options });
-const buildEtcd = () => run(process.execPath, [join(root, "scripts", "build-etcd.mjs")]);
 
 function runQuick(flags) {
   run(bin("biome"), ["check", "."]);
@@ -26,7 +25,6 @@ function runQuick(flags) {
 }
 
 function runFull(flags) {
-  buildEtcd();
   const hash = hashOfKit();
   if (readFileSync(join(root, CHECKED_KIT), "utf8") === hash) {
     process.env.KVORUM_TEST_IS_KIT_CHECKED = "1";
@@ -49,16 +47,16 @@ async function runRelease(flags) {
     KVORUM_TEST_RELEASE: "1",
     KVORUM_TEST_SCALE: String(RELEASE_SCALE),
   });
-  buildEtcd();
   vitest({}, ["tests/prerequisites.test.ts"]);
-  runEverything(flags);
+  runFull(flags);
 }
 
 function hashOfKit() {
   const folder = join(root, "packages", "conformance", "src");
   const hash = createHash("sha256");
   for (const name of readdirSync(folder, { recursive: true }).sort()) {
-    if (name.endsWith(".ts")) hash.update(name).update(readFileSync(join(folder, name)));
+    if (!name.endsWith(".ts") || name.endsWith(".test.ts")) continue;
+    hash.update(name).update(readFileSync(join(folder, name)));
   }
   return `${hash.digest("hex")}\n`;
 }
@@ -94,6 +92,9 @@ console.log(`KVORUM_TEST_COMMIT=${process.env.KVORUM_TEST_COMMIT}`);
 
 await setup({ rocksdb: "wanted" });
 const args = process.argv.slice(2);
+if (["--full", "--release"].includes(args[0])) {
+  run(process.execPath, [join(root, "scripts", "build-etcd.mjs")]);
+}
 if (args[0] === "--full") runFull(args.slice(1));
 else if (args[0] === "--release") await runRelease(args.slice(1));
 else runQuick(args);

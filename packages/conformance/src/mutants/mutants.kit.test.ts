@@ -1,6 +1,5 @@
-import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
-import { RELEASE_SCALE, scaled, scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, type TestContext, test } from "vitest";
 import { superviseChecks } from "../check/supervisor.ts";
 import { type RuleResult, verdictText } from "../check/verdict.ts";
@@ -19,17 +18,9 @@ import { MUTANTS, type Mutant, writeMutant } from "./test-mutants.ts";
 
 /** The kit as the subject of a mutation test. That the example itself passes is tested beside it. */
 
-/** A sample has the first of each rule's bugs about files, and one in twelve of the others. */
-const sample = scaled(1) < RELEASE_SCALE ? (process.env.KVORUM_TEST_COMMIT ?? "0") : undefined;
-const drawn = FILE_MUTANTS.filter(({ rule, bug }, i) => {
-  if (!sample || FILE_MUTANTS[i - 1]?.rule !== rule) return true;
-  return draw(bug, 12) === 0;
-});
-if (sample) console.log(`skipped: ${FILE_MUTANTS.length - drawn.length} mutants not in the sample`);
-
 const MACHINE_LACKS = /^this needs|can be mounted/;
 
-const cases = [...MUTANTS, ...drawn].map(
+const cases = [...MUTANTS, ...FILE_MUTANTS].map(
   (mutant) => [`${mutant.rule} catches: ${mutant.bug}`, mutant] as const,
 );
 
@@ -77,9 +68,7 @@ test("failed-sync passes a failure after the commit's own sync", async (context)
 
 test.for([LMDB, LEVEL, SEGMENTS])("%s breaks no rule", { timeout: 900_000 }, async (engine) => {
   const ids = PORT_RULES.map(({ id }) => id);
-  const only = sample ? ids.filter((_, i) => i % 12 === draw(engine, 12)) : ids;
-  if (sample) console.log(`skipped: all rules but ${only.join(", ")} for ${engine}`);
-  const verdict = await check({ engine, edits: [] }, only);
+  const verdict = await check({ engine, edits: [] }, ids);
   const gaps = verdict.rules.filter((rule) => rule.status === "not checked" && rule.isGap);
   expect(verdict.verdict, verdictText(verdict)).not.toBe("failed");
   expect(gaps.filter((rule) => !("reason" in rule && MACHINE_LACKS.test(rule.reason)))).toEqual([]);
@@ -98,9 +87,4 @@ function skipIfMachineLacks(result: RuleResult | undefined, { skip }: TestContex
   if (result?.status !== "not checked" || !MACHINE_LACKS.test(result.reason)) return;
   console.log(`skipped: a mutant for the rule ${result.id}: ${result.reason}`);
   skip();
-}
-
-/** A number below `count`, by the sample. */
-function draw(name: string, count: number): number {
-  return createHash("sha256").update(`${sample} ${name}`).digest().readUInt32BE() % count;
 }
