@@ -18,9 +18,9 @@ import { testUnless } from "../support/skip.ts";
  * hands over, and all hold the same after hundreds of operations.
  */
 
-/** They make the founders compact their logs. */
-const FIRST_OPS = 150;
-const OPS = scaled(160);
+/** By this index the founders have compacted their logs. */
+const COMPACTED_INDEX = 160;
+const OPS = scaled(300);
 const PHASES = 4;
 const OPS_AT_ONCE = 16;
 const SECONDS_MIN = 180;
@@ -51,7 +51,7 @@ const cases: readonly Case[] = [
 describe("one cluster of Kvorum and etcd", () => {
   for (const { title, founders, joiner } of cases) {
     needsEtcd(
-      `${title}, ${FIRST_OPS + OPS} operations (seed ${seed})`,
+      `${title}, ${OPS} operations (seed ${seed})`,
       async () => {
         const args = [...COMPACTION_ARGS, "--bcrypt-cost", "4"];
         const cluster = await TestCluster.start({ programs: founders, args });
@@ -109,7 +109,9 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
   const prng = createPrng(seed);
   const load = new MixedLoad(cluster, prng);
   await addUsers(cluster);
-  await load.run(FIRST_OPS);
+  // The seed decides how many of the operations are writes.
+  const indexNow = async () => (await cluster.at(0).rpc.call(maintenance.status, {})).raftIndex;
+  while ((await indexNow()) < COMPACTED_INDEX) await load.run(2 * OPS_AT_ONCE);
 
   // The log that the founders keep is too short for it: it starts from the leader's snapshot, and
   // the leader is of the other kind.

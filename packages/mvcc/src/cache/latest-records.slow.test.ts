@@ -6,7 +6,7 @@ import { encodeKeyValue } from "../record/key-value.ts";
 import { RecordArena, type RecordLocation, SlabPool } from "../record/record-arena.ts";
 import { LatestRecords } from "./latest-records.ts";
 
-const RUNS = 2;
+const RUNS = 8;
 const STEPS = 20_000;
 
 function recordOf(key: Buffer, valueBytes: number, fill: number): Buffer {
