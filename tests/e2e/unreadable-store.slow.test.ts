@@ -172,7 +172,8 @@ test("a physical compaction that fails says why", async () => {
 
 test("an engine that has failed by itself is a fault, too", async () => {
   writeFileSync(join(dataDir, "member", "failed"), "");
-  await client.maintenance.status();
+  // The member asks for the store's size by itself too, so it may have stopped before this call.
+  await Promise.allSettled([client.maintenance.status()]);
   expect(faults).toEqual([expect.stringContaining("some file is damaged")]);
 });
 

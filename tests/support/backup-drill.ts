@@ -128,6 +128,10 @@ function uploader(cluster: TestCluster, check = (_: Record<string, number>) => t
   });
 }
 
+function baseTimeIn(metrics: Record<string, number>): number {
+  return metrics.last_base_timestamp_seconds ?? 0;
+}
+
 export function archived(cluster: TestCluster, revision: number) {
   return uploader(cluster, (metrics) => metrics.revision! >= revision);
 }
@@ -180,7 +184,11 @@ export async function destroyAndRestore(
     await leader.serving();
   };
   await load.run({ states: STATES + 1 });
+  const firstLeader = await uploader(cluster, (metrics) => baseTimeIn(metrics) > 0);
+  const firstBase = baseTimeIn(await backupMetrics(firstLeader.endpoint));
   await killLeader();
+  // The verification compares this second base with the replay of the first.
+  await uploader(cluster, (metrics) => baseTimeIn(metrics) > firstBase);
   setDown(true);
   await load.run({ states: STATES, durationMs: OUTAGE_MS / 2 });
   await uploader(cluster, (metrics) => {
