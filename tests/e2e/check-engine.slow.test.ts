@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scaled, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { diskEngines } from "../support/engines.ts";
 import { takenInTurn } from "../support/turns.ts";
@@ -11,7 +11,11 @@ import { takenInTurn } from "../support/turns.ts";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const EXAMPLES = ["./examples/bitcask-engine.mjs", "./examples/sqlite-engine.mjs"];
 
-test.each(takenInTurn([...diskEngines(), "memory", ...EXAMPLES]))(
+/** An engine on disk takes minutes. CI has its own tests of kills, power losses and full disks. */
+const ENGINES =
+  scaled(1) === 1 ? ["memory"] : takenInTurn([...diskEngines(), "memory", ...EXAMPLES]);
+
+test.each(ENGINES)(
   "%s breaks no rule",
   async (engine) => {
     const scratch = scratchDirectory("check-engine");

@@ -43,21 +43,20 @@ export async function buildPreviousRelease(): Promise<string> {
   return join(folder, "dist", "bin");
 }
 
-/** Borrows this checkout's libraries, unless the previous release had another version of one. */
+/**
+ * Borrows this checkout's libraries, unless the previous release had another version of one that its
+ * package depends on. Those are the native ones, which decide what is stored.
+ */
 async function installLibraries(): Promise<void> {
-  const ours = new Set(lockedLibraries(root));
-  if (lockedLibraries(folder).every((library) => ours.has(library))) {
+  const ours = new Set(pinnedLibraries(root));
+  if (pinnedLibraries(folder).every((library) => ours.has(library))) {
     for (const path of ["node_modules", join("bench", "node_modules")]) {
       symlinkSync(join(root, path), join(folder, path));
     }
   } else await run("npm", ["ci", "--include=dev", "--prefer-offline"], { cwd: folder });
 }
 
-function lockedLibraries(checkout: string): string[] {
-  const { packages } = JSON.parse(readFileSync(join(checkout, "package-lock.json"), "utf8")) as {
-    packages: Record<string, { version?: string }>;
-  };
-  return Object.entries(packages)
-    .filter(([path]) => path.includes("node_modules/"))
-    .map(([path, { version }]) => `${path} ${version}`);
+function pinnedLibraries(checkout: string): string[] {
+  const manifest = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8"));
+  return Object.entries({ ...manifest.dependencies, ...manifest.optionalDependencies }).map(String);
 }

@@ -3,6 +3,7 @@ import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
 import { startProcess, type TestProcess } from "@kvorum/base/testing";
 import { NO_REPAIR } from "./no-repair.ts";
+import { serverEnv } from "./processes.ts";
 import { Rpc } from "./rpc.ts";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
@@ -90,7 +91,7 @@ export class ClusterMember {
     const { program } = this.spec;
     const [command, ...first] =
       program.kind === "kvorum" ? (program.command?.() ?? [KVORUM]) : [program.path];
-    this.#started = startProcess(command!, [...first, ...this.#args()]);
+    this.#started = startProcess(command!, [...first, ...this.#args()], serverEnv());
   }
 
   signal(signal: NodeJS.Signals): void {

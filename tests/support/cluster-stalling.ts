@@ -1,6 +1,7 @@
 import { fileURLToPath } from "node:url";
 import type { Program } from "./cluster-member.ts";
 import { NO_REPAIR } from "./no-repair.ts";
+import { serverEnv } from "./processes.ts";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const LITTLE_MEMORY = new URL("little-memory.mjs", import.meta.url);
@@ -9,7 +10,12 @@ const LITTLE_MEMORY = new URL("little-memory.mjs", import.meta.url);
 export const STALLING: Program = {
   kind: "kvorum",
   engine: fileURLToPath(new URL("stalling-engine.mjs", import.meta.url)),
-  command: () => ["env", `NODE_OPTIONS=--import=${LITTLE_MEMORY}`, KVORUM, NO_REPAIR],
+  command: () => [
+    "env",
+    `NODE_OPTIONS=${serverEnv().NODE_OPTIONS} --import=${LITTLE_MEMORY}`,
+    KVORUM,
+    NO_REPAIR,
+  ],
 };
 
 /** After so many puts of a megabyte, such a member applies nothing while its engine stalls. */

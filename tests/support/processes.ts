@@ -12,6 +12,15 @@ import { Rpc } from "./rpc.ts";
 
 const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 
+const OPTIMIZE_LATE = fileURLToPath(new URL("optimize-late.cjs", import.meta.url));
+
+/** The environment of a server that a test starts. */
+export function serverEnv(): NodeJS.ProcessEnv {
+  const { NODE_OPTIONS = "" } = process.env;
+  const preload = `--require=${JSON.stringify(OPTIMIZE_LATE)}`;
+  return { ...process.env, NODE_OPTIONS: `${preload} ${NODE_OPTIONS}` };
+}
+
 export interface ServerProcess {
   readonly endpoint: string;
   readonly dataDir: string;
@@ -101,7 +110,7 @@ export async function launchServer(path: string, options: StartOptions): Promise
       ...["--initial-cluster", `default=${peer}`],
       ...(options.args ?? []),
     ],
-    { ...process.env, ETCDCTL_API: "3" },
+    { ...serverEnv(), ETCDCTL_API: "3" },
   );
   const endpoint = `127.0.0.1:${port}`;
   return {

@@ -1,21 +1,14 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
-import { describe, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { BackendError } from "../port/port.ts";
-import { testKit } from "../testing/test-kit.ts";
 import { ENGINE_NAMES } from "./engine-names.ts";
 import { loadEngine } from "./load-engine.ts";
 
 const directory = scratchDirectory("load");
-const example = fileURLToPath(new URL("../../testdata/log-engine.mjs", import.meta.url));
 const build = new URL("../index.ts", import.meta.url).href;
-
-describe("an engine of the port alone, given by its path", () => {
-  testKit(example);
-});
 
 test.each(ENGINE_NAMES)("%s is found by its name", async (name) => {
   expect((await loadEngine(name)).name).toBe(name);

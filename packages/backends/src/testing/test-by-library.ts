@@ -22,12 +22,17 @@ const BEYOND_LIBRARY: Readonly<Record<string, Readonly<Record<string, string>>>>
   },
 };
 
-/** Tests the engine that reads and writes the stores of `name` by the calls of its library alone. */
-export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
-  const byLibrary = fileURLToPath(new URL(`../engines/${name}/by-library.ts`, import.meta.url));
+type Name = "lmdb" | "leveldb" | "sqlite";
 
+/** The engine that reads and writes the stores of `name` by the calls of its library alone. */
+function byLibrary(name: Name): string {
+  return fileURLToPath(new URL(`../engines/${name}/by-library.ts`, import.meta.url));
+}
+
+/** Runs the conformance kit on that engine. */
+export function testKitByLibrary(name: Name): void {
   testEngine({
-    engine: byLibrary,
+    engine: byLibrary(name),
     test(title, run) {
       if (COSTLY.test(title)) return;
       const reason = BEYOND_LIBRARY[name]?.[title];
@@ -36,13 +41,16 @@ export function testByLibrary(name: "lmdb" | "leveldb" | "sqlite"): void {
       test.skipIf(reason !== undefined)(title, run);
     },
   });
+}
 
+/** Tests that it shares its stores with the usual engine. */
+export function testByLibrary(name: Name): void {
   test("stores go from one way to the other and back", async () => {
     const buckets = ["authUsers", "key"] as const;
     const parent = scratchDirectory("by-library");
     const directory = join(parent, "store");
     const model = new Model();
-    for (const [i, engine] of [name, byLibrary, name].entries()) {
+    for (const [i, engine] of [name, byLibrary(name), name].entries()) {
       const store = await (await loadEngine(engine)).open({ directory });
       for (const bucket of buckets) {
         assertRecords(await collectNow(store, bucket), model.scan(bucket));
