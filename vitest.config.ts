@@ -4,7 +4,7 @@ import { defineConfig } from "vitest/config";
 import { bundledScripts } from "./scripts/package/plugins.mjs";
 import { isBundled, retireOutdatedBundle } from "./scripts/package/state.mjs";
 import { DEADLINE_MS } from "./tests/support/deadline.ts";
-import { ListSkips } from "./tests/support/list-skips.ts";
+import { RunSummary } from "./tests/support/run-summary.ts";
 import { SlowestFirst } from "./tests/support/slowest-first.ts";
 import { ISOLATED, KIT_FILES, leftOutOf } from "./tests/support/tiers.ts";
 
@@ -46,7 +46,7 @@ export default defineConfig({
     ].map((test) => ({ extends: true, test })),
     // Each project adds its own to these.
     exclude: [...leftOutOf(tier), ...(process.env.KVORUM_TEST_IS_KIT_CHECKED ? [KIT_FILES] : [])],
-    ...(tier && { reporters: ["default", new ListSkips()] }),
+    ...(tier && { reporters: ["default", new RunSummary()] }),
     // To import everything anew for each file would take as long as most of their tests do.
     isolate: false,
     // More than the two cores of CI: tests wait for disks and elections, most of all the slow ones.

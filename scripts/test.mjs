@@ -66,9 +66,9 @@ function hashOfKit() {
  * @returns whether all have passed
  */
 function runEverything(flags, skipped = "") {
-  const skips = join(root, ".kvorum", "skipped.txt");
-  writeFileSync(skips, skipped);
-  process.env.KVORUM_TEST_SKIPS = skips;
+  const summary = join(root, ".kvorum", "summary.txt");
+  writeFileSync(summary, skipped);
+  process.env.KVORUM_TEST_SUMMARY = summary;
   const mayFail = true;
   const steps = {
     lint: () => run(bin("biome"), ["check", "."], { mayFail }),
@@ -81,7 +81,7 @@ function runEverything(flags, skipped = "") {
     const seconds = Math.round((Date.now() - startMs) / 1000);
     return `${hasPassed ? "passed" : "FAILED"}: ${name}, in ${seconds} s`;
   });
-  console.log(`\n${readFileSync(skips, "utf8")}\n${results.join("\n")}`);
+  console.log(`\n${readFileSync(summary, "utf8")}\n${results.join("\n")}`);
   return !process.exitCode;
 }
 
