@@ -1,16 +1,23 @@
 import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { Archive, findNewest, openTarget } from "@kvorum/backup";
+import { nodeClock } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { backupLimits } from "../../packages/backup/src/limits.ts";
 import { archiveWatchLimits } from "../../packages/server/src/operations/backup/limits.ts";
 import { joinTiming } from "../../packages/server/src/replication/membership/join/waiting.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /**
  * Empty members beside a real backup and real directories. tests/sim/cluster-founding.slow.test.ts
  * has the power losses and the partitions.
  */
+
+useSmallSegments();
 
 const QUICK = { "strict-reconfig-check": false, "election-timeout": 500, "bcrypt-cost": 4 };
 const RESTORING = { "restore-from-backup": true, "initial-cluster-state": "existing" };
@@ -20,8 +27,18 @@ function newBackup() {
   const { stillMs } = archiveWatchLimits;
   Object.assign(archiveWatchLimits, { stillMs: 500 });
   onTestFinished(() => void Object.assign(archiveWatchLimits, { stillMs }));
+  // A member that stops at once has its whole backup to upload, however slow the machine is.
+  const { stopTimeoutMs } = backupLimits;
+  Object.assign(backupLimits, { stopTimeoutMs: DEADLINE_MS });
+  onTestFinished(() => void Object.assign(backupLimits, { stopTimeoutMs }));
   const directory = scratchDirectory("archive");
   return { directory, flags: { ...QUICK, "backup-url": `file://${directory}` } };
+}
+
+/** A leader that has lost its quorum can't begin a backup, not even when it stops. */
+async function untilArchived(url: string, revision: number): Promise<void> {
+  const archive = new Archive({ target: await openTarget(url), key: undefined, clock: nodeClock });
+  await expect.poll(() => findNewest(archive)).toMatchObject({ revision });
 }
 
 /** Starts a member until it gives this reason for its wait. */
@@ -37,14 +54,16 @@ async function expectWait(cluster: EmbeddedCluster, options: EmbedOptions, reaso
 test("a cluster that loses all its disks comes back with its users, again and again", async () => {
   const cluster = await EmbeddedCluster.reserve(3);
   const { flags } = newBackup();
-  const startAll = (more: object) =>
-    Promise.all(
-      ["lmdb", "sqlite", "leveldb"].map((backend, i) =>
-        cluster.start(i, { backend, join: cluster.urls, flags: { ...flags, ...more } }),
-      ),
+  const startAll = (more: object) => {
+    // A start that is given up says what it has waited for.
+    const signal = AbortSignal.timeout(DEADLINE_MS);
+    const options = { join: cluster.urls, flags: { ...flags, ...more }, signal };
+    return Promise.all(
+      ["lmdb", "sqlite", "leveldb"].map((backend, i) => cluster.start(i, { ...options, backend })),
     );
+  };
   const loseAll = async (members: EmbeddedServer[]) => {
-    // The leader uploads its last entries when it stops.
+    // The leader stops last, so that no other is elected.
     for (const member of members.toSorted((a, b) => +a.isLeader - +b.isLeader)) await member.stop();
     for (const i of members.keys()) cluster.wipe(i);
   };
@@ -55,6 +74,7 @@ test("a cluster that loses all its disks comes back with its users, again and ag
   await auth.enable();
   for (const round of [1, 2]) {
     const { header } = await members[1]!.createClient({ auth: ROOT }).kv.put(`key${round}`, "v");
+    await untilArchived(flags["backup-url"], header!.revision);
     await loseAll(members);
     members = await startAll(RESTORING);
     await expect(members[2]!.client.kv.get("key1")).rejects.toThrow("user name is empty");
