@@ -129,9 +129,12 @@ test("a downgrade is checked, allowed and taken back", async () => {
     "Downgrade validate success, cluster version 3.7\n",
   );
   expect((await ask("enable", "3.6")).out).toBe("Downgrade enable success, cluster version 3.7\n");
+  // The leader lowers the cluster's version at its next periodic look, and 3.6 is then no target.
+  await expect.poll(async () => (await ask("validate", "3.6")).err).toContain("invalid downgrade");
   expect((await ask("cancel", "-w", "json")).out).toMatch(
-    /^\{"header":\{.*\},"version":"3.7"\}\n$/,
+    /^\{"header":\{.*\},"version":"3.6"\}\n$/,
   );
+  await expect.poll(async () => (await ask("validate", "3.6")).code).toBe(0);
   expect(await ask("enable", "3.3")).toMatchObject({
     code: 1,
     err: "Error: etcdserver: invalid downgrade target version\n",
