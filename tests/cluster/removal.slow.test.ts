@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
-import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { idOf, kvorumOn, STEADY_LEADER, settled, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { cluster as clusterService, kv, put, range } from "../support/rpc.ts";
 
@@ -10,9 +10,9 @@ const KEY = Buffer.from("k");
 let cluster: TestCluster;
 
 beforeEach(async () => {
-  const args = ["--strict-reconfig-check=false"];
+  const args = ["--strict-reconfig-check=false", ...STEADY_LEADER];
   cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn("lmdb")), args });
-}, 60_000);
+});
 afterEach(() => cluster.stop("SIGKILL"));
 
 const remove = (ID: bigint, at: ClusterMember) =>
@@ -37,7 +37,7 @@ test("a leader is replaced without an election time-out, and no write at the oth
   // A time-out begins with a pre-vote.
   const firstSteps = others.map(({ log }) => /removed member.*?became ([\w-]+)/s.exec(log)?.[1]);
   expect(firstSteps).toContain("candidate");
-}, 60_000);
+});
 
 test("a follower responds to the calls that wait for the others", async () => {
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
@@ -56,7 +56,7 @@ test("a follower responds to the calls that wait for the others", async () => {
   await remove(ID, leader);
   expect((await Promise.all(ends.flat())).join()).toContain("etcdserver: server stopped");
   expect(await follower.exited).toBe(0);
-}, 60_000);
+});
 
 test("the start of an embedded member that was removed fails, and frees what it held", async () => {
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
@@ -68,4 +68,4 @@ test("the start of an embedded member that was removed fails, and frees what it 
     const start = startEmbedded({ dataDir: follower.spec.dataDir, flags });
     await expect(start).rejects.toThrow("this member was removed from its cluster");
   }
-}, 60_000);
+});
