@@ -1,6 +1,6 @@
 import { request } from "node:http";
 import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { eventually, idOf, kvorumOn, STEADY_LEADER, TestCluster } from "../support/cluster.ts";
 import { PeerNetwork } from "../support/cluster-network.ts";
 import { kv, range } from "../support/rpc.ts";
 import { askV2, type V2Response } from "../support/v2-client.ts";
@@ -105,7 +105,7 @@ test(
       );
     } finally {
       for (const follower of followers) follower.stop();
-      await cluster.stop();
+      await cluster.stop("SIGKILL");
     }
   },
   TEST_TIMEOUT_MS,
@@ -117,7 +117,14 @@ test(
     const network = new PeerNetwork();
     const cluster = await TestCluster.start({
       programs: [kvorumOn("lmdb"), kvorumOn("lmdb"), kvorumOn("lmdb")],
-      args: ["--enable-v2", "--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+      args: [
+        "--enable-v2",
+        "--snapshot-count",
+        "20",
+        "--snapshot-catchup-entries",
+        "1",
+        ...STEADY_LEADER,
+      ],
       network,
     });
     try {
@@ -132,7 +139,12 @@ test(
       await set(cut.endpoint, "before");
       const port = cut.spec.advertisedPeerPort;
       network.cutOff([{ port, id: (await idOf(cut)).toString(16) }]);
-      for (let at = 0; at < 100; at++) await set(leader.endpoint, `k${at % 7}`);
+      // How far a follower may fall behind depends on how far it was when the log was first kept.
+      const hasCompacted = () =>
+        leader.log.includes("keeping the log")
+          ? leader.log.includes("a follower will need a snapshot")
+          : leader.log.includes("saved snapshot to disk");
+      for (let at = 0; at < 100 || !hasCompacted(); at++) await set(leader.endpoint, `k${at % 7}`);
       // What the member missed can't be had event by event any more.
       const { header } = await leader.rpc.call(kv.range, range({ key: Buffer.from("x") }));
       await leader.rpc.call(kv.compact, { revision: header!.revision, physical: false });
@@ -141,10 +153,10 @@ test(
       await eventually("the same keys", 60_000, async () =>
         (await all(cut.endpoint)) === expected ? true : undefined,
       );
-      expect(leader.log).toContain("sent database snapshot");
+      await expect.poll(() => leader.log).toContain("sent database snapshot");
       expect((await set(cut.endpoint, "after")).status).toBe(201);
     } finally {
-      await cluster.stop();
+      await cluster.stop("SIGKILL");
     }
   },
   TEST_TIMEOUT_MS,
