@@ -19,7 +19,8 @@ async function launched(args: string[] = []): Promise<TestCluster> {
 }
 
 test("a snapshot with a WAL's tail repairs a member only once that is committed", async () => {
-  const cluster = await launched();
+  // An entry that the engine has is known to be committed, and so no part of the tail.
+  const cluster = await launched(["--backend-batch-interval=1h"]);
   const [leader, follower] = [await cluster.leader(), await cluster.follower()];
   await leader.rpc.call(kv.put, put({ key: Buffer.from("tail") }));
   await leader.stop("SIGKILL");
