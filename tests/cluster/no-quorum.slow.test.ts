@@ -2,9 +2,8 @@ import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
-import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { ctlAt } from "../support/on-call.ts";
 import { startKvorum } from "../support/processes.ts";
 import { kv, lease, lock, maintenance, put, range } from "../support/rpc.ts";
 
@@ -35,7 +34,7 @@ async function survivorOf(cluster: TestCluster) {
 test("kvorumctl looks at a member without a leader, and saves its store", async () => {
   const { endpoint } = await survivorOf(await create(2));
   const file = join(scratchDirectory("no-quorum"), "saved.db");
-  const ctl = (words: string) => run(kvorumctl, ["--endpoints", endpoint, ...words.split(" ")]);
+  const ctl = (words: string) => ctlAt(endpoint).text(words.split(" "));
   const refused = await ctl(`snapshot save ${file}`);
   expect([refused.code, refused.err]).toEqual([
     5,
@@ -90,8 +89,7 @@ test("a learner that is the last to be left becomes a cluster by force", async (
     args: ["--force-new-cluster"],
   });
   onTestFinished(() => forced.stop().then(() => {}));
-  const ctl = (words: string) =>
-    run(kvorumctl, ["--endpoints", forced.endpoint, ...words.split(" ")]);
+  const ctl = (words: string) => ctlAt(forced.endpoint).text(words.split(" "));
   expect((await ctl("put new v")).out).toBe("OK\n");
   expect((await ctl("get k")).out).toBe("k\n\n");
 }, 120_000);
