@@ -50,8 +50,12 @@ it.skipIf(!canRun)("etcdctl get", async () => {
   ]);
   const harness = await startHarness({ methods });
   const env = { ...process.env, ETCDCTL_API: "3" };
-  const etcdctl = (...args: string[]) =>
-    run(command, ["--endpoints", `127.0.0.1:${harness.port}`, ...args], { env, timeout: 60_000 });
+  const flags = [
+    `--endpoints=127.0.0.1:${harness.port}`,
+    "--dial-timeout=60s",
+    "--command-timeout=60s",
+  ];
+  const etcdctl = (...args: string[]) => run(command, [...flags, ...args], { env });
   expect((await etcdctl("get", "foo")).stdout).toBe("foo\nbar\n");
   expect(seen[0]).toContain("foo");
   await expect(etcdctl("put", "foo", "bar")).rejects.toMatchObject({

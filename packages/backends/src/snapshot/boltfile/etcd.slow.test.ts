@@ -5,7 +5,7 @@ import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { reserveUrl, scratchDirectory, testSeed } from "@kvorum/base/testing";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { checkBoltFile } from "./check.ts";
 import { readBoltFile } from "./read.ts";
 import { snapshotStatus } from "./snapshot-status.ts";
@@ -96,6 +96,7 @@ function field(id: number, bytes: Buffer): Buffer {
 }
 
 const VALUE = Buffer.alloc(256, 118);
+const PATIENCE = ["--dial-timeout=60s", "--command-timeout=60s"];
 
 describe.skipIf(tools === undefined)("with a real etcd", () => {
   const workload = randomWorkload(testSeed());
@@ -107,7 +108,7 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
   let endpoint = "";
 
   const etcdctl = (...words: string[]): string =>
-    run(tools!.etcdctl, ["--endpoints", endpoint, ...words]);
+    run(tools!.etcdctl, ["--endpoints", endpoint, ...PATIENCE, ...words]);
   const run = (command: string, words: string[]): string =>
     execFileSync(command, words, {
       env: toolEnvironment(),
@@ -124,14 +125,7 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     const words = ["--data-dir", dataDir, "--listen-peer-urls", peer];
     words.push("--listen-client-urls", endpoint, "--advertise-client-urls", endpoint);
     etcd = spawn(tools!.etcd, words, { env: toolEnvironment(), stdio: "ignore" });
-    for (let attempt = 0; ; attempt++) {
-      try {
-        etcdctl("endpoint", "health");
-        return;
-      } catch (error) {
-        if (attempt === 20) throw error;
-      }
-    }
+    await vi.waitFor(() => etcdctl("endpoint", "health"));
   });
 
   afterAll(async () => {
