@@ -1,4 +1,4 @@
-import { cpSync, existsSync, readFileSync, statSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
@@ -10,6 +10,7 @@ import { SQLITE_VIEW_WAL_BYTES_MAX, SQLITE_WAL_BYTES } from "../limits.ts";
 import { keepWal } from "./checkpoints.ts";
 
 const parent = scratchDirectory("sqlite");
+const DESCRIPTORS = "/proc/self/fdinfo";
 
 test("a store at rest gives the space of its journal back", async () => {
   const directory = join(parent, "store");
@@ -114,16 +115,26 @@ test("the process keeps its locks while views come and go", async ({ skip }) => 
 
 /**
  * What Linux tells of the locks of this process on a file and its index of the journal, but for those
- * of a checkpoint, which come and go.
+ * of a checkpoint, which come and go. /proc/locks would skip or repeat lines while other processes
+ * take locks.
  */
 function locksOf(file: string): string[] {
-  if (!existsSync("/proc/locks")) return [];
+  if (!existsSync(DESCRIPTORS)) return [];
   const inodes = ["", "-shm"].map((end) => statSync(file + end).ino);
-  return readFileSync("/proc/locks", "latin1")
-    .split("\n")
+  return readdirSync(DESCRIPTORS)
+    .flatMap(linesOf)
     .filter((line) =>
       inodes.some((inode) => line.includes(` READ ${process.pid} `) && line.includes(`:${inode} `)),
     )
-    .map((line) => line.replace(/^\d+: /, ""))
+    .map((line) => line.replace(/^lock:\s+\d+: /, ""))
     .sort();
+}
+
+function linesOf(descriptor: string): string[] {
+  try {
+    return readFileSync(join(DESCRIPTORS, descriptor), "latin1").split("\n");
+  } catch {
+    // It was closed since the listing.
+    return [];
+  }
 }
