@@ -1,12 +1,14 @@
 import * as fs from "node:fs";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { isLinux, openFilesIn, PATIENCE, spyOnHandles } from "../format/test-files.ts";
 import { BEHIND_BYTES, HeldFiles } from "./held-files.ts";
 
 vi.mock("node:fs/promises", { spy: true });
+vi.mock("node:timers/promises", { spy: true });
 
 const [FREE_STEP_BYTES, URGENT_STEP_BYTES] = [2 << 20, 32 << 20];
 const SIZE_BYTES = 4 * FREE_STEP_BYTES;
@@ -50,11 +52,18 @@ describe.skipIf(!isLinux)("held files", () => {
   });
 
   test("files are freed in large steps once much more was removed meanwhile", async () => {
+    // A look that is under way during the two removals would find only the second.
+    await held.close();
+    const look = Promise.withResolvers<void>();
+    vi.mocked(delay).mockReturnValueOnce(look.promise);
+    held = new HeldFiles();
+    await held.hold(path);
     const [second, later] = [await holdNew("2.blob"), await holdNew("3.blob")];
     fs.truncateSync(second, 2 * URGENT_STEP_BYTES);
     fs.truncateSync(later, BEHIND_BYTES);
     cuts().mockImplementationOnce(async () => fs.rmSync(later));
     for (const file of [path, second]) fs.rmSync(file);
+    look.resolve();
     const expected = [3, 2, 1, 0, URGENT_STEP_BYTES / FREE_STEP_BYTES, 0];
     await vi.waitFor(() => expect(sizes().slice(0, 6)).toEqual(expected), PATIENCE);
   });
