@@ -26,7 +26,7 @@ test("a start takes more noted tombstones than can be sorted at once", () => {
   restorer.end();
   expect(index.liveKeys).toBe(1);
   expect(index.isLive(keys[0]!)).toBe(true);
-}, 60_000);
+});
 
 const KEY_BYTES = 1_000;
 const KEYS = Math.ceil(limits.notesBytesMin / KEY_BYTES);
