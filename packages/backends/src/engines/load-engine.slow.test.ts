@@ -40,7 +40,7 @@ test("a path is seen from the working directory, a module from its node_modules"
     join(esModule, "main.js"),
     `${fake} export default { name: "es", capabilities, open() {} };`,
   );
-  for (const [value, name] of [
+  const cases = [
     ["./mine.mjs", "mine"],
     ["mine.mjs", "mine"],
     ["./odd?a=b.mjs", "mine"],
@@ -48,15 +48,14 @@ test("a path is seen from the working directory, a module from its node_modules"
     ["their-engine", "theirs"],
     ["their-engine/main.cjs", "theirs"],
     ["es-engine", "es"],
-  ]) {
-    const script = `import { loadEngine } from ${JSON.stringify(build)};
-      console.log((await loadEngine(${JSON.stringify(value)})).name);`;
-    const output = execFileSync(process.execPath, ["--input-type=module", "-e", script], {
-      cwd: directory,
-      encoding: "utf8",
-    });
-    expect(output.trim()).toBe(name);
-  }
+  ];
+  const script = `import { loadEngine } from ${JSON.stringify(build)};
+    for (const [value] of ${JSON.stringify(cases)}) console.log((await loadEngine(value)).name);`;
+  const output = execFileSync(process.execPath, ["--input-type=module", "-e", script], {
+    cwd: directory,
+    encoding: "utf8",
+  });
+  expect(output.trim().split("\n")).toEqual(cases.map(([, name]) => name));
 });
 
 test("the package itself loads no engine and no native code", () => {

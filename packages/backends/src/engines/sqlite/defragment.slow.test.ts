@@ -1,4 +1,4 @@
-import { statSync } from "node:fs";
+import { cpSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { collectNow, revisionKey } from "@kvorum/conformance";
@@ -39,8 +39,8 @@ test("closing the store ends a defragmentation after the step under way", async 
 
 const RECORDS = 10_000;
 
-/** A store with an empty journal, of whose file the first half is free. */
-async function halfFree(records = RECORDS) {
+/** The directory of a closed store, of whose file the first half is free. */
+async function writeHalfFree(records: number): Promise<string> {
   const own = scratchDirectory("holes");
   const puts = Array.from(
     { length: records },
@@ -50,6 +50,16 @@ async function halfFree(records = RECORDS) {
   await filling.commit(puts);
   await filling.commit(puts.slice(0, records / 2).map((op) => ({ ...op, value: undefined })));
   await filling.close();
+  return own;
+}
+
+const written = new Map<number, string>();
+
+/** Opens a copy of such a store. Its journal is empty. */
+async function halfFree(records = RECORDS) {
+  if (!written.has(records)) written.set(records, await writeHalfFree(records));
+  const own = scratchDirectory("copy");
+  cpSync(written.get(records)!, own, { recursive: true });
   const sizeOf = (suffix: string): number => statSync(join(own, `data.sqlite${suffix}`)).size;
   return { store: await engine.open({ directory: own }), sizeOf };
 }

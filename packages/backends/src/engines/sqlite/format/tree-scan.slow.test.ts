@@ -1,7 +1,7 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createPrng } from "@kvorum/base";
-import { scratchDirectory, testSeed } from "@kvorum/base/testing";
+import { scaled, scratchDirectory, testSeed } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import { BackendError } from "../../../port/port.ts";
@@ -170,7 +170,7 @@ function expectAgreement(store: TestStore): void {
   const view = store.view();
   expect(recordsOf(view, "key")).toBe(store.select("key"));
   const keys = store.keys("key");
-  for (let i = 0; i < 4; i++) {
+  for (let i = 0; i < scaled(2); i++) {
     const bounds = [0, 1].map(() => (i % 2 === 0 && keys[random.below(keys.length)]) || key());
     const [start, end] = bounds.sort(Buffer.compare);
     for (const range of [{ start, end }, { start }, { end }]) {
