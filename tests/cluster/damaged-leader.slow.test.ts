@@ -2,6 +2,7 @@ import { open, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { kv, put, range } from "../support/rpc.ts";
 import { takenInTurn } from "../support/turns.ts";
 
@@ -31,7 +32,7 @@ test.each(takenInTurn(["lmdb", "sqlite"]))(
     const cluster = await TestCluster.start({
       programs: Array(3).fill(kvorumOn(engine)),
       // With repairs, the leader would soon exit.
-      args: ["--snapshot-count=20", "--snapshot-catchup-entries=1"],
+      args: ["--snapshot-count=20", "--snapshot-catchup-entries=1", STEADY_LEADER],
     });
     try {
       const follower = await cluster.follower();
@@ -54,7 +55,7 @@ test.each(takenInTurn(["lmdb", "sqlite"]))(
       expect(await cluster.leader()).not.toBe(leader);
       expect(cluster.running()).toHaveLength(3);
     } finally {
-      await cluster.stop();
+      await cluster.stop("SIGKILL");
     }
   },
   120_000,
@@ -81,6 +82,6 @@ test("a leader whose scrub finds corruption hands over, exits, and is repaired",
     expect(await fetchText("/readyz?verbose")).toMatch(/store repaired at .*wrong checksum/);
     expect(await fetchText("/metrics")).toContain("\nkvorum_store_corrupt 0\n");
   } finally {
-    await cluster.stop();
+    await cluster.stop("SIGKILL");
   }
 }, 240_000);

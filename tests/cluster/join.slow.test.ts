@@ -6,16 +6,20 @@ import type { EmbeddedServer } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { makeCertificates, whyNoCertificates } from "../support/cluster-certificates.ts";
+import { makeLeader } from "../support/cluster-leader.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, maintenance, put } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /** --join over real connections. tests/sim/cluster-join.slow.test.ts has the kills and partitions. */
 
 const { memberList } = etcdserverpb.ClusterDefinition.methods;
 /** Saves the five seconds that each further voter would wait. */
 const QUICK = { "strict-reconfig-check": false };
+
+useSmallSegments();
 
 async function membersOf({ client }: EmbeddedServer) {
   const { members } = await client.cluster.memberList();
@@ -197,9 +201,7 @@ testUnless(etcd ? undefined : "no etcd")(
         const { members } = await theirs.rpc.call(memberList, { linearizable: true });
         return members.find((member) => member.name === name && !member.isLearner)!.ID;
       };
-      const leader = await cluster.leader();
-      const targetID = await idOf(theirs);
-      if (leader !== theirs) await leader.rpc.call(maintenance.moveLeader, { targetID });
+      await makeLeader(cluster, theirs);
       const oldId = await idOf(lost);
       await lost.stop("SIGKILL");
       const { ACTIVATE } = etcdserverpb.AlarmRequest_AlarmAction;

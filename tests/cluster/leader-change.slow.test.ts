@@ -2,6 +2,7 @@ import { once } from "node:events";
 import { connect } from "node:http2";
 import { afterAll, describe, expect, test } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { makeLeader, STEADY_LEADER } from "../support/cluster-leader.ts";
 import type { Program } from "../support/cluster-member.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { findEtcd } from "../support/processes.ts";
@@ -20,11 +21,11 @@ const etcd: Program = { kind: "etcd", path: findEtcd() ?? "" };
 const SIGNALS = ["SIGTERM", "SIGKILL", "SIGSTOP"] as const;
 
 /** One cluster for the tests of a suite. Each finds all members serving. */
-function sharedCluster(first: Program): () => Promise<TestCluster> {
+function sharedCluster(first: Program, ...args: string[]): () => Promise<TestCluster> {
   let started: Promise<TestCluster> | undefined;
   afterAll(async () => (await started)?.stop("SIGKILL"));
   return async () => {
-    started ??= TestCluster.start({ programs: [first, lmdb, lmdb] });
+    started ??= TestCluster.start({ programs: [first, lmdb, lmdb], args });
     const cluster = await started;
     for (const member of cluster.members) if (!member.isRunning) member.launch();
     await Promise.all(cluster.members.map((member) => member.serving()));
@@ -34,9 +35,7 @@ function sharedCluster(first: Program): () => Promise<TestCluster> {
 
 async function signalLeader(cluster: TestCluster, signal: NodeJS.Signals): Promise<void> {
   const [first, ...others] = cluster.members;
-  const targetID = await idOf(first!);
-  await (await cluster.leader()).rpc.call(maintenance.moveLeader, { targetID });
-  expect(await cluster.leader()).toBe(first);
+  await makeLeader(cluster, first!);
   try {
     await writeThrough(others, async () => first!.signal(signal));
   } finally {
@@ -60,6 +59,22 @@ describe("with a leader of Kvorum", { timeout: 180_000 }, () => {
     signalLeader(await whole(), signal),
   );
 
+  test("no write fails or doubles while the leadership is moved to a member that does not take it", async () => {
+    const cluster = await whole();
+    const gone = await cluster.follower();
+    const targetID = await idOf(gone);
+    await gone.stop("SIGKILL");
+    const others = cluster.members.filter((member) => member !== gone);
+    await writeThrough(others, async () => {
+      const { rpc } = await cluster.leader();
+      await expect(rpc.call(maintenance.moveLeader, { targetID })).rejects.toThrow("took too long");
+    });
+  });
+});
+
+describe("with a leader that only hands over", { timeout: 180_000 }, () => {
+  const whole = sharedCluster(lmdb, STEADY_LEADER);
+
   test("no write at any member fails or doubles while the leadership is moved", async () => {
     const cluster = await whole();
     await writeThrough(cluster.members, async () => {
@@ -70,24 +85,8 @@ describe("with a leader of Kvorum", { timeout: 180_000 }, () => {
     });
   });
 
-  test("no write fails or doubles while the leadership is moved to a member that does not take it", async () => {
-    const cluster = await whole();
-    const [leader, gone] = [await cluster.leader(), await cluster.follower()];
-    const targetID = await idOf(gone);
-    await gone.stop("SIGKILL");
-    const others = cluster.members.filter((member) => member !== gone);
-    await writeThrough(others, () =>
-      expect(leader.rpc.call(maintenance.moveLeader, { targetID })).rejects.toThrow(
-        "took too long",
-      ),
-    );
-  });
-});
-
-test("a leader that stops hands over also behind a call that does not end", async () => {
-  const cluster = await TestCluster.start({ programs: [lmdb, lmdb] });
-  try {
-    const leader = await cluster.leader();
+  test("a leader that stops hands over also behind a call that does not end", async () => {
+    const leader = await (await whole()).leader();
     const session = connect(leader.clientUrl).on("error", () => {});
     const path = "/etcdserverpb.KV/Put";
     const head = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
@@ -95,9 +94,8 @@ test("a leader that stops hands over also behind a call that does not end", asyn
     session.request(head).on("error", () => {});
     await once(session, "connect");
     await new Promise((resolve) => session.ping(resolve));
+    const earlier = leader.log.length;
     await leader.stop();
-    expect(leader.log).toContain("MsgTimeoutNow");
-  } finally {
-    await cluster.stop("SIGKILL");
-  }
-}, 180_000);
+    await expect.poll(() => leader.log.slice(earlier)).toContain("MsgTimeoutNow");
+  });
+});

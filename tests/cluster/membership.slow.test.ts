@@ -1,7 +1,8 @@
 import { etcdserverpb } from "@kvorum/api";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { eventually, idOf, kvorumOn, settled, statusOf, TestCluster } from "../support/cluster.ts";
 import { promoted } from "../support/cluster-faults.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { sleep } from "../support/cluster-load.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { grpcFrame, rawCall } from "../support/raw-grpc.ts";
@@ -44,7 +45,8 @@ async function listOf(member: ClusterMember, linearizable = true) {
 describe("a cluster of three", () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    cluster = await TestCluster.start({ programs: ["lmdb", "leveldb", "sqlite"].map(kvorumOn) });
+    const programs = ["lmdb", "leveldb", "sqlite"].map(kvorumOn);
+    cluster = await TestCluster.start({ programs, args: [STEADY_LEADER] });
   }, TEST_TIMEOUT_MS);
   afterAll(() => cluster.stop());
 
@@ -286,6 +288,7 @@ describe("strict reconfiguration", () => {
 describe("without a quorum", () => {
   let cluster: TestCluster;
   let last: ClusterMember;
+  let frozen: ClusterMember;
   beforeAll(async () => {
     cluster = await TestCluster.start({
       programs: ["lmdb", "leveldb", "sqlite"].map(kvorumOn),
@@ -295,7 +298,10 @@ describe("without a quorum", () => {
     await cluster.equalHash();
     last = await cluster.leader();
     const others = cluster.members.filter((member) => member !== last);
-    await Promise.all(others.map((member) => member.stop("SIGKILL")));
+    // It must return within a request's time-out, which a start may outlast.
+    frozen = others[0]!;
+    frozen.signal("SIGSTOP");
+    await others[1]!.stop("SIGKILL");
     await eventually("member without a leader", 60_000, async () =>
       (await statusOf(last)).leader === 0n ? true : undefined,
     );
@@ -349,10 +355,7 @@ describe("without a quorum", () => {
     const promotion = refusal(last.rpc.call(memberPromote, { ID: UNKNOWN_MEMBER }));
     const change = { ID: await idOf(last), peerURLs: [last.peerUrl] };
     const update = last.rpc.call(memberUpdate, change);
-    const other = cluster.members.find((member) => member !== last)!;
-    other.launch();
-    // A second try must start it again.
-    onTestFinished(async () => void (await other.stop("SIGKILL")));
+    frozen.signal("SIGCONT");
     const [refused, { members }] = await Promise.all([promotion, update]);
     expect(refused).toEqual([5, "etcdserver: member not found"]);
     expect(members.find(({ ID }) => ID === change.ID)?.peerURLs).toEqual([last.peerUrl]);
