@@ -11,9 +11,12 @@ import {
 } from "../../packages/server/src/shared/tls/testing/issue.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { ctlAt } from "../support/on-call.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 const WAIT = "--wait=90s";
 const QUICK = { "strict-reconfig-check": false };
+
+useSmallSegments();
 
 /** Starts a member with a client listener. */
 async function start(cluster: EmbeddedCluster, i: number, options: EmbedOptions) {
