@@ -3,6 +3,7 @@ import { expect, onTestFinished } from "vitest";
 import { asRoot, enableAuth } from "../support/backup.ts";
 import { archived, Load, programsWith, restoredState } from "../support/backup-drill.ts";
 import { idOf, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
 import { findEtcd } from "../support/processes.ts";
 import { maintenance } from "../support/rpc.ts";
@@ -14,7 +15,7 @@ testUnless(whyNotMixed())("a follower uploads while etcd leads, in the same time
   const etcd = { kind: "etcd", path: findEtcd()! } as const;
   const cluster = await TestCluster.start({
     programs: [kvorum!, etcd],
-    args: ["--bcrypt-cost", "4"],
+    args: ["--bcrypt-cost", "4", STEADY_LEADER],
   });
   onTestFinished(() => cluster.stop("SIGKILL"));
   const ids = await Promise.all(cluster.members.map(idOf));

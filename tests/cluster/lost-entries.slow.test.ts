@@ -2,11 +2,16 @@ import { cpSync } from "node:fs";
 import { etcdserverpb } from "@kvorum/api";
 import { expect, test } from "vitest";
 import { idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 
 const { put } = etcdserverpb.KVDefinition.methods;
 
 test("a follower that comes back empty or from an old copy ends, and names the remedy", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn("lmdb")) });
+  const cluster = await TestCluster.start({
+    programs: Array(3).fill(kvorumOn("lmdb")),
+    // Only this leader knows what the follower has acknowledged.
+    args: [STEADY_LEADER],
+  });
   try {
     const follower = await cluster.follower();
     const id = (await idOf(follower)).toString(16);
@@ -31,6 +36,6 @@ test("a follower that comes back empty or from an old copy ends, and names the r
       expect(log(), "no stack trace").not.toMatch(/\\n +at /);
     }
   } finally {
-    await cluster.stop();
+    await cluster.stop("SIGKILL");
   }
 }, 120_000);
