@@ -44,7 +44,10 @@ function clientOf(
   endpoints: readonly string[],
 ): Client {
   const env = { ...process.env, ETCDCTL_API: "3" };
-  const common = ["--endpoints", endpoints.join(","), "--cacert", ca, "--cert", cert, "--key", key];
+  const common = [
+    ...["--endpoints", endpoints.join(","), "--cacert", ca, "--cert", cert, "--key", key],
+    ...["--dial-timeout=60s", "--command-timeout=60s"],
+  ];
   return async (...args) => {
     const isScript = program.endsWith(".js");
     const words = [...(isScript ? [program] : []), ...common, ...args];

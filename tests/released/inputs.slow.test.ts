@@ -23,7 +23,8 @@ beforeAll(async () => {
 afterAll(() => node?.stop());
 
 function shell(script: string) {
-  const ctl = `ctl() { "$0" --endpoints=${node.endpoint} "$@"; }`;
+  const flags = `--endpoints=${node.endpoint} --dial-timeout=60s --command-timeout=60s`;
+  const ctl = `ctl() { "$0" ${flags} "$@"; }`;
   const tools = [built("ctl/bin/kvorumctl.js"), built("ctl/bin/kvorumutl.js")];
   return run("sh", ["-ec", `${ctl}; ${script}`, ...tools], { cwd });
 }
