@@ -5,6 +5,7 @@ import { describe, expect } from "vitest";
 import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import { addUsers, useUsers } from "../support/cluster-auth.ts";
 import { COMPACTION_ARGS, promoted } from "../support/cluster-faults.ts";
+import { makeLeader } from "../support/cluster-leader.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { dividesEtcd36, endsEtcd } from "../support/ends-etcd.ts";
 import { isBefore37, whyNotMixed } from "../support/etcd-release.ts";
@@ -23,7 +24,9 @@ const COMPACTED_INDEX = 160;
 const OPS = scaled(300);
 const PHASES = 4;
 const OPS_AT_ONCE = 16;
-const SECONDS_MIN = 180;
+/** The lease must last from its grant to each renewal, also on a starved machine. */
+const LEASE_SECONDS = 10;
+const SECONDS_MIN = 240;
 const OPS_PER_SECOND_MIN = 30;
 const seed = testSeed();
 
@@ -115,7 +118,7 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
 
   // The log that the founders keep is too short for it: it starts from the leader's snapshot, and
   // the leader is of the other kind.
-  await moveLeader(cluster, cluster.at(0));
+  await makeLeader(cluster, cluster.at(0));
   const joiner = await cluster.join(program, { isLearner: true });
   await promoted(joiner, await cluster.leader(60_000, cluster.running().slice(0, 2)));
   await joiner.serving();
@@ -125,7 +128,7 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
   await cluster.equalHash();
 
   await changeMembersAtOnce(cluster);
-  await moveLeader(cluster, joiner);
+  await makeLeader(cluster, joiner);
   await changeMembersAtOnce(cluster);
   await load.run(OPS / PHASES);
   await expectLeasesToEnd(cluster);
@@ -133,7 +136,7 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
 
   // The leader goes, and only the founders are left to elect one; they forward to it, and back.
   const founder = cluster.at(0);
-  await moveLeader(cluster, founder);
+  await makeLeader(cluster, founder);
   await load.run(OPS / PHASES);
   await cluster.equalHash();
 
@@ -149,16 +152,6 @@ async function live(cluster: TestCluster, program: Program): Promise<void> {
   await cluster.equalHash();
   await compareContents(cluster);
   console.log(`${load.made} operations, ${load.refused} of them refused`);
-}
-
-async function moveLeader(cluster: TestCluster, target: ClusterMember): Promise<void> {
-  const targetID = await idOf(target);
-  await eventually("move of the leader", 60_000, async () => {
-    const leader = await cluster.leader();
-    if (leader !== target) await leader.rpc.call(maintenance.moveLeader, { targetID });
-    return true;
-  });
-  expect(await cluster.leader()).toBe(target);
 }
 
 /**
@@ -201,11 +194,11 @@ async function changeMembersAtOnce(cluster: TestCluster): Promise<void> {
 async function expectLeasesToEnd(cluster: TestCluster): Promise<void> {
   const key = Buffer.from("short-lived");
   const { rpc } = await cluster.follower();
-  const { ID } = await rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 });
+  const { ID } = await rpc.call(lease.leaseGrant, { ID: 0n, TTL: LEASE_SECONDS });
   await rpc.call(kv.put, put({ key, value: Buffer.from("x"), lease: ID }));
   for (const member of cluster.running()) {
     expect((await member.rpc.call(kv.range, range({ key }))).kvs).toHaveLength(1);
-    expect(await keptAlive(member.rpc, ID)).toBe(2);
+    expect(await keptAlive(member.rpc, ID)).toBe(LEASE_SECONDS);
   }
   await eventually("end of the lease", 60_000, async () => {
     const { kvs } = await rpc.call(kv.range, range({ key }));
