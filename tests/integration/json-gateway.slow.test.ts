@@ -21,9 +21,11 @@ interface Asked {
   readonly body: string | Buffer;
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
+  /** How many lines it must bring, if it is a stream that does not end by itself. */
+  readonly lines?: number;
 }
 
-/** A stream that does not end by itself is left after this long without a word. */
+/** A stream that does not end by itself is left after its lines and this long without a word. */
 const SILENCE_MS = 1_000;
 const RESPONSE_MAX_MS = 60_000;
 
@@ -40,7 +42,10 @@ const COMPARED = [
   "access-control-allow-headers",
 ];
 
-function ask(endpoint: string, { path, body, method = "POST", headers = {} }: Asked) {
+function ask(
+  endpoint: string,
+  { path, body, method = "POST", headers = {}, lines = Infinity }: Asked,
+) {
   const [host, port] = endpoint.split(":");
   return new Promise<GatewayResponse>((resolve, reject) => {
     const framed = { ...headers, "Content-Length": String(Buffer.byteLength(body)) };
@@ -56,11 +61,12 @@ function ask(endpoint: string, { path, body, method = "POST", headers = {} }: As
         });
         sent.destroy();
       };
-      const timer = setTimeout(done, SILENCE_MS);
+      let timer: NodeJS.Timeout | undefined;
       response.setEncoding("utf8").on("end", done);
       response.on("data", (part: string) => {
         text += part;
-        timer.refresh();
+        clearTimeout(timer);
+        if (text.split("\n").length > lines) timer = setTimeout(done, SILENCE_MS);
       });
     });
     sent.setTimeout(RESPONSE_MAX_MS, () => sent.destroy(new Error(`no response for ${path}`)));
@@ -68,11 +74,12 @@ function ask(endpoint: string, { path, body, method = "POST", headers = {} }: As
   });
 }
 
-/** Line by line: without what differs between clusters, sizes and the spaces of a build. */
+/** Line by line: without what differs between clusters, the time that passes, sizes and the spaces of a build. */
 function comparable(text: string): string {
   // At a deadline, etcd's gateway races with the server behind it, which resets the stream.
   return text
     .replace("stream terminated by RST_STREAM with error code: CANCEL", "context deadline exceeded")
+    .replace(/"TTL":"[1-9]\d",\s*"grantedTTL":"100"/, '"TTL":"what is left","grantedTTL":"100"')
     .split("\n")
     .map((line) =>
       // Go's protobuf puts a space of one kind or another behind the colon of its errors.
@@ -89,6 +96,7 @@ const post = (path: string, body: unknown = {}): Asked => ({
   path: `/v3/${path}`,
   body: typeof body === "string" || Buffer.isBuffer(body) ? body : JSON.stringify(body),
 });
+const endless = (asked: Asked, lines: number): Asked => ({ ...asked, lines });
 const withHeaders = (asked: Asked, headers: Record<string, string>): Asked => ({
   ...asked,
   headers,
@@ -126,11 +134,14 @@ const GOOD: readonly Asked[] = [
   post("lease/keepalive", `{"ID":${ID}} {"ID":"1"}`),
   post("lease/keepalive", ""),
   post("lease/revoke", { ID }),
-  post("watch", '{"create_request":{"key":"Zm9v","start_revision":4}}'),
-  post(
-    "watch",
-    '{"create_request":{"key":"YQ==","watch_id":7}}{"create_request":{"key":"YQ==","watch_id":7}}' +
-      '{"cancel_request":{"watch_id":"7"}}{"create_request":{"key":"YQ==","startRevision":1}}',
+  endless(post("watch", '{"create_request":{"key":"Zm9v","start_revision":4}}'), 2),
+  endless(
+    post(
+      "watch",
+      '{"create_request":{"key":"YQ==","watch_id":7}}{"create_request":{"key":"YQ==","watch_id":7}}' +
+        '{"cancel_request":{"watch_id":"7"}}{"create_request":{"key":"YQ==","startRevision":1}}',
+    ),
+    5,
   ),
   post("maintenance/alarm"),
   post("maintenance/alarm", { action: "ACTIVATE", alarm: "NOSPACE", memberID: "12" }),
@@ -142,7 +153,7 @@ const GOOD: readonly Asked[] = [
   post("lock/unlock", { key: Buffer.from(`l/${BigInt(ID).toString(16)}`).toString("base64") }),
   post("election/campaign", { name: "ZQ==", lease: ID, value: "YQ==" }),
   post("election/leader", { name: "ZQ==" }),
-  post("election/observe", { name: "ZQ==" }),
+  endless(post("election/observe", { name: "ZQ==" }), 1),
   post("election/proclaim", {
     leader: { name: "ZQ==", key: "ZQ==", rev: 1, lease: ID },
     value: "",
@@ -214,7 +225,8 @@ const BAD: readonly Asked[] = [
   withHeaders(post("kv/range", KEY), { "Grpc-Timeout": "1n" }),
   withHeaders(post("watch", { create_request: KEY }), { "Grpc-Timeout": "1n" }),
   withHeaders(post("election/observe", { name: "bm8=" }), { "Grpc-Timeout": "300m" }),
-  withHeaders(post("watch", { create_request: KEY }), { "Grpc-Timeout": "300m" }),
+  // Both servers must have created this watch before its deadline.
+  withHeaders(post("watch", { create_request: KEY }), { "Grpc-Timeout": "5000m" }),
 ];
 
 /** With authentication on; nobody has a token. */
@@ -222,7 +234,7 @@ const UNKNOWN_CALLERS: readonly Asked[] = [
   post("kv/range", KEY),
   post("maintenance/snapshot"),
   post("lease/leases"),
-  post("watch", { create_request: KEY }),
+  endless(post("watch", { create_request: KEY }), 1),
   post("auth/authenticate", { name: "root", password: "wrong" }),
   ...["kv/range", "maintenance/snapshot", "lease/keepalive", "auth/user/list"].map((path) =>
     withHeaders(post(path, { ...KEY, ID: 1 }), { Authorization: "bad" }),
@@ -232,7 +244,7 @@ const UNKNOWN_CALLERS: readonly Asked[] = [
 const KNOWN_CALLERS: readonly Asked[] = [
   post("kv/range", KEY),
   post("lease/keepalive", { ID: 1 }),
-  post("watch", { create_request: KEY }),
+  endless(post("watch", { create_request: KEY }), 1),
   post("auth/disable"),
 ];
 
@@ -290,7 +302,10 @@ const WORK: readonly Asked[] = [
     compare: [{ ...KEY, version: 0 }],
     success: [{ requestPut: { ...KEY, value } }],
   }),
-  post("watch", { create_request: { key: "aw==", range_end: "bA==", start_revision: 1 } }),
+  endless(
+    post("watch", { create_request: { key: "aw==", range_end: "bA==", start_revision: 1 } }),
+    2,
+  ),
   post("lease/keepalive", { ID: 5 }),
   post("kv/put", { value }),
 ];
