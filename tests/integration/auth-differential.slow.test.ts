@@ -22,7 +22,9 @@ import { testUnless } from "../support/skip.ts";
  * to a real etcd: every response and every refusal must be equal.
  */
 const OPS = scaled(1_000);
-const TEST_TIMEOUT_MS = 60_000 + OPS * 40;
+/** Some seeds delete root early, and take long to turn authentication on. They get more requests. */
+const OPS_MAX = 5 * OPS;
+const TEST_TIMEOUT_MS = 60_000 + OPS_MAX * 40;
 /** How likely a user without a token is to log in. */
 const LOGIN_PERCENT = 60;
 /** The least that bcrypt takes: its time is not what is tested. */
@@ -237,7 +239,11 @@ async function compare(
   await both((side) => beginWithRoot(side));
   if (isBefore37) await both(({ rpc }) => rpc.call(auth.authEnable, {}));
   const seen = new Map<string, number>();
-  for (let made = 0; made < OPS;) {
+  const rareOutcomes = () =>
+    ["served", "etcdserver: permission denied"].filter(
+      (outcome) => (seen.get(outcome) ?? 0) <= OPS / 100,
+    );
+  for (let made = 0; made < (rareOutcomes().length > 0 ? OPS_MAX : OPS);) {
     const op = ops.next();
     if (op.store !== undefined && endsEtcd(op.store)) continue;
     if (isBefore37 && !isOfAllVersions(op)) continue;
@@ -257,9 +263,7 @@ async function compare(
     made++;
   }
   console.log(Object.fromEntries([...seen].sort(([, a], [, b]) => b - a)));
-  for (const outcome of ["served", "etcdserver: permission denied"]) {
-    expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(OPS / 100);
-  }
+  expect(rareOutcomes()).toEqual([]);
 }
 
 /** Without the user "root" nothing can be turned on; its password stays the same. */
