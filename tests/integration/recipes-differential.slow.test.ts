@@ -16,6 +16,8 @@ const needs37 = testUnless(isBefore37() ? `${etcd} is older than 3.7` : whyNot);
 const TEST_TIMEOUT_MS = 120_000;
 /** The least that bcrypt takes: its time is not what is tested. */
 const ARGS = ["--bcrypt-cost=4"];
+/** The server must have written the caller's key by then; else the revisions differ from there on. */
+const GIVES_UP = { deadlineMs: 5_000 };
 
 type Script = (side: RecipeTranscript, rpc: Rpc, server: ServerProcess) => Promise<void>;
 
@@ -69,7 +71,7 @@ async function locks(side: RecipeTranscript): Promise<void> {
 
   const second = side.lockLater("a", 0x20n);
   await side.until("a/20", true);
-  await side.lock("a", 0x30n, { deadlineMs: 700 });
+  await side.lock("a", 0x30n, GIVES_UP);
   await side.until("a/30", false);
   await side.keys();
   await side.unlock("a/10");
@@ -120,7 +122,7 @@ async function elections(side: RecipeTranscript): Promise<void> {
 
   const second = side.campaignLater("e", 0x20n, "second");
   await side.until("e/20", true);
-  await side.campaign("e", 0x30n, "late", { deadlineMs: 700 });
+  await side.campaign("e", 0x30n, "late", GIVES_UP);
   await side.until("e/30", false);
   await side.keys();
   await side.resign(leaderKey(0x10n, 3));
