@@ -14,12 +14,13 @@ import { findEtcd, startEtcd, startKvorum } from "../support/processes.ts";
 import { METHODS, type RandomOp, RandomOps } from "../support/random-ops.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
+import { takenInTurn } from "../support/turns.ts";
 
 /**
- * The same random requests to a Kvorum node on each engine and to a real etcd: every response and
+ * The same random requests to Kvorum nodes on some engines and to a real etcd: every response and
  * every error must be equal, field by field. The hashes of the stores must be equal, too.
  */
-const ENGINES = diskEngines();
+const ENGINES = takenInTurn(diskEngines(), 2);
 const OPS = scaled(1_000);
 const TEST_TIMEOUT_MS = 900_000;
 /** Reads that follow each other are sent together. */
