@@ -91,6 +91,7 @@ class World {
       snapshotCountEntries: 1_000,
       snapshotCatchUpEntries: 10,
       walsMax: 5,
+      walSegmentBytes: 65_536,
       snapshotsMax: 5,
       metrics: createMetrics({
         ...services,
@@ -256,7 +257,9 @@ test.each(["database", "records"] as const)(
       const before = await oldMember(world);
       install(world, before, form).catch(() => {});
       // More of the early moments: what decides between old and new is written first.
-      await world.clock.run(Math.floor((prng.below(1_000) / 1_000) ** 2 * INSTALL_MS_MAX));
+      // Each crash has its own part of the time, so that no seed leaves out the beginning or the end.
+      const share = (crash + prng.float()) / CRASHES;
+      await world.clock.run(Math.floor(share ** 2 * INSTALL_MS_MAX));
       world.crash(CRASH_MODES[prng.below(CRASH_MODES.length)]!);
 
       const options = world.options();
