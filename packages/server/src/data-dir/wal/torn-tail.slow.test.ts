@@ -2,6 +2,7 @@ import { join } from "node:path";
 import type { FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
 import { StorageError } from "../storage-error.ts";
+import { useSmallBuffers } from "../testing/small-buffers.ts";
 import { RecordEncoder } from "./record-encoder.ts";
 import { decodeRecord } from "./records.ts";
 import {
@@ -13,6 +14,8 @@ import {
   WAL_DIRECTORY,
 } from "./test-support.ts";
 import { Wal } from "./wal.ts";
+
+useSmallBuffers();
 
 const SYNC = { sync: true };
 const SEGMENT_BYTES = 4096;

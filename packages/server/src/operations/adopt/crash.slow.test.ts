@@ -8,6 +8,7 @@ import {
 } from "@kvorum/base";
 import { describe, expect, test } from "vitest";
 import { hasEtcdDatabase } from "../../data-dir/foreign-data.ts";
+import { useSmallBuffers } from "../../data-dir/testing/small-buffers.ts";
 import { makeEntries, SYNC } from "../../data-dir/wal/test-support.ts";
 import { Wal } from "../../data-dir/wal/wal.ts";
 import {
@@ -27,6 +28,8 @@ import {
   ownFiles,
   withReceived,
 } from "./testing/starts.ts";
+
+useSmallBuffers();
 
 async function withoutLinks(): Promise<MemoryFileSystem> {
   const link = () => Promise.reject(Object.assign(new Error("EPERM"), { code: "EPERM" }));

@@ -7,11 +7,15 @@ import { closeDisk, type OpenedDisk, openDisk } from "../../boot/open-disk.ts";
 import { bootOptions } from "../../boot/testing/boot-options.ts";
 import * as limits from "../../data-dir/limits.ts";
 import { writePosition } from "../../data-dir/stores/position.ts";
+import { useSmallBuffers } from "../../data-dir/testing/small-buffers.ts";
 import { writeDigest } from "../../state-machine/store/testing/write-digest.ts";
+import { filesOf } from "../adopt/testing/etcd-directory.ts";
 import { fileEngine } from "../convert/testing/file-engine.ts";
 import { watched } from "../convert/testing/watched.ts";
 import { salvageDataDir } from "./salvage-data-dir.ts";
 import { recordsIn } from "./survey.ts";
+
+useSmallBuffers();
 
 const POSITION = { index: 200, term: 2 };
 const NOBODY = { learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
@@ -87,6 +91,7 @@ test.each<CrashMode>(["keep", "drop", "tear"])(
   "after a crash (%s) at any step a start finds one history or names the command, which finishes",
   async (mode) => {
     const outcomes = new Set<string>();
+    const checkedDisks = new Set<string>();
     for (let step = 0; ; step++) {
       const before = await damagedMember();
       let fs: FileSystem | undefined;
@@ -96,6 +101,12 @@ test.each<CrashMode>(["keep", "drop", "tear"])(
       };
       await Promise.allSettled([salvage(watched(before, crash))]);
       if (fs === undefined) break;
+      if (mode !== "keep") {
+        // A power loss leaves only durable files, and many steps leave the same ones.
+        const disk = String(await filesOf(fs, "/"));
+        if (checkedDisks.has(disk)) continue;
+        checkedDisks.add(disk);
+      }
       outcomes.add(await started(fs).catch((error: Error) => error.message));
       await salvage(fs);
       expect(await started(fs), `step ${step}`).toBe(NEW);
