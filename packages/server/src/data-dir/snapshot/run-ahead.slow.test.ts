@@ -85,7 +85,7 @@ test("goes from memory to the spool and back at any pace of the receiver", async
   const parts: number[] = [];
   const spooled = new Set<number>();
   for await (const chunk of runAhead(stream, options).chunks) {
-    expect(new Set(chunk).size).toBe(1);
+    expect(chunk.equals(Buffer.alloc(chunk.length, chunk[0]))).toBe(true);
     parts.push(chunk[0]!);
     spooled.add((await tree(fs, "/spool")).length);
     clock.advance(SNAPSHOT_PATIENCE_MS / 20);
