@@ -10,13 +10,17 @@ const directory = scratchDirectory("exit");
 const pipe = join(directory, "pipe");
 execFileSync("mkfifo", [pipe]);
 
+/**
+ * The worker opens and reads a pipe of its own in one native call. So once the other end has opened, it
+ * is in the call that hangs.
+ */
 const HANGING_WORKER = `
-  const code = "import { readFileSync } from 'node:fs'; import { parentPort } from 'worker_threads';" +
-    "parentPort.postMessage(0); readFileSync('${pipe}')";
-  const worker = new Worker(code, { eval: true });
-  await new Promise((resolve) => worker.once("message", resolve));
-  // From there to the call that hangs it has a few steps more, in which it could still be ended.
-  await new Promise((resolve) => setTimeout(resolve, 1000))`;
+  const workerData = "${pipe}-" + process.pid;
+  execFileSync("mkfifo", [workerData]);
+  const code = "import { readFileSync } from 'node:fs'; import { workerData } from 'worker_threads';" +
+    "readFileSync(workerData, 'utf8')";
+  new Worker(code, { eval: true, workerData });
+  await new Promise((resolve) => open(workerData, "w", resolve))`;
 const IDLE_WORKER = 'new Worker("setInterval(() => {}, 1000)", { eval: true })';
 const HANGING_POOL = `open("${pipe}", "r", () => {})`;
 const USE_UP_DESCRIPTORS = 'try { for (;;) openSync("/dev/null", "r"); } catch {}';
@@ -32,6 +36,7 @@ interface Life {
 /** How a process ends that asks for status 3. */
 async function ends({ work = "", last = "", command = [] }: Life): Promise<number | string | null> {
   const script = `
+    import { execFileSync } from "node:child_process";
     import { open, openSync, writeSync } from "node:fs";
     import { Worker } from "node:worker_threads";
     import { prepareExit } from "${MODULE}";

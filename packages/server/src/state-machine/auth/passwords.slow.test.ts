@@ -1,6 +1,6 @@
-import { execFile } from "node:child_process";
-import { pbkdf2 } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { execFile, execFileSync } from "node:child_process";
+import { closeSync, openSync, writeFileSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
@@ -61,14 +61,16 @@ test("what is under way or waits when it is closed fails, and so does what comes
 
 test("password checks don't wait for Node's thread pool, nor does the pool for them", async () => {
   const hash = bytes(await passwords.hash("p"));
-  let ended = 0;
-  // Twice as many as it has threads: what is asked of it now begins when half of them have ended.
-  const pool = Array.from({ length: 8 }, () =>
-    promisify(pbkdf2)("p", "salt", 100_000, 64, "sha512").then(() => ended++),
-  );
+  const pipe = join(scratchDirectory("pool"), "pipe");
+  execFileSync("mkfifo", [pipe]);
+  // Twice as many as it has threads. Each holds its thread until the pipe has a writer.
+  const pool = Array.from({ length: 8 }, () => open(pipe, "r"));
+  onTestFinished(async () => {
+    const writer = openSync(pipe, "r+");
+    for (const reader of await Promise.all(pool)) await reader.close();
+    closeSync(writer);
+  });
   expect(await passwords.matches("p", hash)).toBe(true);
-  expect(ended).toBeLessThan(4);
-  await Promise.all(pool);
 });
 
 test("a library that can't be loaded is not taken for a wrong password", async () => {
