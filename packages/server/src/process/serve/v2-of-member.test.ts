@@ -32,8 +32,8 @@ beforeEach(async () => {
 afterEach(() => node.stop());
 
 /** The changes of a member that reaches the store in such a way. */
-async function writerWith(own: Partial<V2Access>) {
-  const options = { access: { ...access, ...own }, clock: nodeClock, logger };
+async function writerWith(own: Partial<V2Access>, clock = nodeClock) {
+  const options = { access: { ...access, ...own }, clock, logger };
   const replica = new Replica(options);
   const changes = new Changes({ ...options, replica });
   onTestFinished(() => {
@@ -47,12 +47,13 @@ async function writerWith(own: Partial<V2Access>) {
 
 test("waiting changes are dropped once their client has gone or their time is up", async () => {
   let sent = 0;
-  const txn: V2Access["txn"] = async (request) => {
+  const txn: V2Access["txn"] = (request) => {
     sent++;
-    await delay(60);
     return access.txn(request);
   };
-  const put = await writerWith({ txn, requestTimeoutMs: 30 });
+  // Each transaction takes 60 ms, and nothing else takes any time.
+  const clock = { ...nodeClock, nowMs: () => sent * 60 };
+  const put = await writerWith({ txn, requestTimeoutMs: 30 }, clock);
   const gone = { cancelled: false };
   const responses = Promise.allSettled([put("/key"), put("/gone", "", gone), put("/key")]);
   gone.cancelled = true;
