@@ -74,17 +74,18 @@ async function take(watch: AsyncIterable<etcdserverpb.WatchResponse>, count: num
 
 test("a broken stream is resumed after the last revision seen, at another endpoint", async () => {
   const starts: number[] = [];
-  const first = await watchServer((created) => {
-    starts.push(created.request.startRevision);
-    send(created, [11, 12]);
-    setImmediate(() => breakStream(created.stream));
-  });
-  const second = await watchServer((created) => {
-    starts.push(created.request.startRevision);
-    send(created, [13, 14]);
-  });
-  expect(await take(client(first, second).watch("k"), 4)).toEqual([11, 12, 13, 14]);
-  expect(starts).toEqual([0, 13]);
+  const asked = new Set<string>();
+  // Either may come first, since the client passes over one that is slow to connect.
+  const serverNamed = (name: string) =>
+    watchServer((created) => {
+      asked.add(name);
+      if (starts.push(created.request.startRevision) > 1) return send(created, [13, 14]);
+      send(created, [11, 12]);
+      setImmediate(() => breakStream(created.stream));
+    });
+  const watch = client(await serverNamed("a"), await serverNamed("b")).watch("k");
+  expect(await take(watch, 4)).toEqual([11, 12, 13, 14]);
+  expect([starts, asked.size]).toEqual([[0, 13], 2]);
 });
 
 test("a watch from now on keeps its start revision after a break without events", async () => {
