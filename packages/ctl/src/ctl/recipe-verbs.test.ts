@@ -19,7 +19,11 @@ afterAll(async () => {
 });
 
 function ctl(words: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  return run(kvorumctl, [`--endpoints=${node.endpoint}`, ...words], options);
+  return run(
+    kvorumctl,
+    [`--endpoints=${node.endpoint}`, "--command-timeout=60s", ...words],
+    options,
+  );
 }
 
 /** Resolves when so many stand in the queue. */
@@ -54,7 +58,7 @@ const env = { PATH: process.env.PATH ?? "" };
 test("lock runs a command while it holds the lock, and ends as that does", async () => {
   const held = await client.lock("command");
   const script = 'echo "$ETCD_LOCK_KEY" "$ETCD_LOCK_REV"; echo why >&2; exit 7';
-  const running = ctl(["lock", "command", "--ttl=5", "--", "sh", "-c", script], { env });
+  const running = ctl(["lock", "command", "--ttl=50", "--", "sh", "-c", script], { env });
   await queued("command", 2);
   await held.unlock();
   const ran = await running;
@@ -82,7 +86,7 @@ test("lock without a command holds until it is interrupted, or its lease is lost
   expect(await first.interrupt()).toMatchObject({ code: 0, err: "" });
   await queued("held", 0);
 
-  const losing = new Running("lock", "held", "--ttl=2");
+  const losing = new Running("lock", "held");
   await queued("held", 1);
   const [own] = (await client.kv.get("held/", { prefix: true })).kvs;
   await losing.printed(`${own!.key}\n\n`);

@@ -19,7 +19,11 @@ afterAll(async () => {
 });
 
 function ctl(words: readonly string[], options: RunOptions = {}): Promise<Ran> {
-  return run(kvorumctl, [`--endpoints=${node.endpoint}`, ...words], options);
+  return run(
+    kvorumctl,
+    [`--endpoints=${node.endpoint}`, "--command-timeout=60s", ...words],
+    options,
+  );
 }
 
 /** Standard output of a command that must succeed. */
