@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
-import { idOf, settled, TestCluster } from "../support/cluster.ts";
+import { expect, onTestFinished, test } from "vitest";
+import { idOf, STEADY_LEADER, settled, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { OVERFLOW_MEGABYTES, STALLING } from "../support/cluster-stalling.ts";
 import { kv, lease, maintenance, put, range } from "../support/rpc.ts";
@@ -23,6 +23,19 @@ async function followersByConnection(cluster: TestCluster) {
   second.launch();
   await second.serving();
   return [cluster.members.find((each) => each !== leader && each !== second)!, second] as const;
+}
+
+/**
+ * How soon a leader notices its stall follows from its own election time-out, so only the others get
+ * a long one. The first member then leads, and no election replaces it while it is starved.
+ */
+async function startWithPatientFollowers(): Promise<TestCluster> {
+  const cluster = await TestCluster.create({ programs: Array(3).fill(STALLING) });
+  onTestFinished(() => cluster.stop("SIGKILL"));
+  const args = [...STEADY_LEADER, "--initial-election-tick-advance=false"];
+  for (const { spec } of cluster.members.slice(1)) Object.assign(spec, { args });
+  await cluster.launchAll();
+  return cluster;
 }
 
 async function residentBytes(member: ClusterMember): Promise<number> {
@@ -74,7 +87,7 @@ test.each(["goes on", "is killed"])(
   async (fate) => {
     const cluster = await TestCluster.start({
       programs: Array(3).fill(STALLING),
-      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", ...STEADY_LEADER],
     });
     try {
       const slow = await cluster.follower();
@@ -104,55 +117,50 @@ test.each(["goes on", "is killed"])(
       expect(kvs[0]?.version).toBe(120);
       await cluster.equalHash();
     } finally {
-      await cluster.stop();
+      await cluster.stop("SIGKILL");
     }
   },
   300_000,
 );
 
 test("a leader that applies nothing lets another lead, so that leases expire", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(STALLING) });
-  try {
-    const [stalled, other] = [await cluster.leader(), await cluster.follower()];
-    const stall = join(stalled.spec.dataDir, "member", "stall");
-    writeFileSync(stall, "");
-    // More than its write buffer takes.
-    await putLarge(other, OVERFLOW_MEGABYTES);
-    const { ID } = await settled(() => other.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 }));
-    const key = Buffer.from("lock");
-    await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
-    const holders = async () => (await other.rpc.call(kv.range, range({ key }))).kvs.length;
-    await expect.poll(holders).toBe(0);
-    expect(stalled.log).toContain("this leader applies no entries");
-    rmSync(stall);
-    await cluster.equalHash();
-  } finally {
-    await cluster.stop("SIGKILL");
-  }
+  const cluster = await startWithPatientFollowers();
+  const [stalled, other] = [await cluster.leader(), await cluster.follower()];
+  const stall = join(stalled.spec.dataDir, "member", "stall");
+  writeFileSync(stall, "");
+  // More than its write buffer takes.
+  await putLarge(other, OVERFLOW_MEGABYTES);
+  const { ID } = await settled(() => other.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 2 }));
+  const key = Buffer.from("lock");
+  await settled(() => other.rpc.call(kv.put, put({ key, lease: ID })));
+  const holders = async () => (await other.rpc.call(kv.range, range({ key }))).kvs.length;
+  await expect.poll(holders).toBe(0);
+  expect(stalled.log).toContain("this leader applies no entries");
+  rmSync(stall);
+  await cluster.equalHash();
 }, 180_000);
 
 test("a leader that applies too slowly lets one lead that keeps pace", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(STALLING) });
-  try {
-    const leader = await cluster.leader();
-    const [behind, fit] = await followersByConnection(cluster);
-    for (const { spec } of [leader, behind])
-      writeFileSync(join(spec.dataDir, "member", "slow"), "");
-    await putLarge(fit, 2 * OVERFLOW_MEGABYTES);
-    // On a busy machine the puts hardly outrun the slow engine, so it may take more of them.
-    const logAfterPut = () => putLarge(fit, 1).then(() => leader.log);
-    await expect.poll(logAfterPut).toContain("this leader applies entries too slowly");
-    const { ID } = await settled(() => fit.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 600 }));
-    const { TTL } = await fit.rpc.call(lease.leaseTimeToLive, { ID, keys: false });
-    expect(TTL).toBeGreaterThan(0);
-    expect(await leaderKnownTo(fit)).toBe(await idOf(fit));
-  } finally {
-    await cluster.stop("SIGKILL");
-  }
+  const cluster = await startWithPatientFollowers();
+  const leader = await cluster.leader();
+  const [behind, fit] = await followersByConnection(cluster);
+  for (const { spec } of [leader, behind]) writeFileSync(join(spec.dataDir, "member", "slow"), "");
+  await putLarge(fit, 2 * OVERFLOW_MEGABYTES);
+  // On a busy machine the puts hardly outrun the slow engine, so it may take more of them.
+  const logAfterPut = () => putLarge(fit, 1).then(() => leader.log);
+  await expect.poll(logAfterPut).toContain("this leader applies entries too slowly");
+  const { ID } = await settled(() => fit.rpc.call(lease.leaseGrant, { ID: 0n, TTL: 600 }));
+  const { TTL } = await fit.rpc.call(lease.leaseTimeToLive, { ID, keys: false });
+  expect(TTL).toBeGreaterThan(0);
+  expect(await leaderKnownTo(fit)).toBe(await idOf(fit));
 }, 180_000);
 
 test("a leader that stops hands over to the member that has applied most", async () => {
-  const cluster = await TestCluster.start({ programs: Array(3).fill(STALLING) });
+  // A voter that was silent for half an election time-out is passed over.
+  const cluster = await TestCluster.start({
+    programs: Array(3).fill(STALLING),
+    args: STEADY_LEADER,
+  });
   try {
     const leader = await cluster.leader();
     const [behind, fit] = await followersByConnection(cluster);
