@@ -1,10 +1,19 @@
-import { fileURLToPath } from "node:url";
 import { scaled, testSeed } from "@kvorum/base/testing";
-import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { serverLimits } from "../../packages/server/src/shared/limits.ts";
+import {
+  eventually,
+  idOf,
+  kvorumOn,
+  STEADY_LEADER,
+  settled,
+  TestCluster,
+} from "../support/cluster.ts";
 import { PeerNetwork } from "../support/cluster-network.ts";
+import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { runInstallRounds } from "../support/install-rounds.ts";
 import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 import { takenInTurn } from "../support/turns.ts";
 
 /**
@@ -17,6 +26,8 @@ const engines =
   process.env.KVORUM_INSTALL_BACKENDS?.split(",") ?? takenInTurn(["lmdb", "leveldb", "sqlite"]);
 const SECONDS_PER_ROUND_MAX = 300;
 const PUTS = 30;
+
+useSmallSegments();
 
 for (const [i, engine] of engines.entries()) {
   // In a second round another member is away, after a snapshot was sent; the seed says on which engine.
@@ -42,6 +53,7 @@ test("a leader sends a snapshot amid entries that write nothing", async () => {
     const leader = cluster.at(0);
     const key = Buffer.from("k");
     for (let i = 0; i < PUTS; i++) await leader.rpc.call(kv.put, put({ key, value: key }));
+    await expect.poll(() => leader.log).toContain("saved snapshot to disk");
     const learner = await cluster.make(kvorumOn("lmdb"));
     const request = { peerURLs: [learner.peerUrl], isLearner: true };
     await settled(() => leader.rpc.call(clusterApi.memberAdd, request));
@@ -54,12 +66,12 @@ test("a leader sends a snapshot amid entries that write nothing", async () => {
       const { kvs } = await learner.rpc.call(kv.range, range({ key, serializable: true }));
       return kvs[0]?.version === PUTS ? true : undefined;
     });
-    expect(leader.log).toContain("sent database snapshot");
+    await expect.poll(() => leader.log).toContain("sent database snapshot");
     const [beforeSnapshot] = learner.log.split("receiving database snapshot");
     expect(beforeSnapshot, "it dials the leader at once").toContain("added remote peer");
     expect(learner.log).not.toContain("removed remote peer");
   } finally {
-    await cluster.stop();
+    await cluster.stop("SIGKILL");
   }
 }, 120_000);
 
@@ -69,8 +81,8 @@ test("a follower that was away gets what the leader has in its log alone", async
     const follower = await cluster.follower();
     await follower.stop();
     const leader = await cluster.leader();
-    // More than a leader keeps in memory, and fewer entries than make a snapshot.
-    for (let i = 0; i < PUTS; i++) {
+    // More than the 16 MiB that a leader keeps in memory, and fewer entries than make a snapshot.
+    for (let i = 0; i < 20; i++) {
       const value = Buffer.alloc(1_000_000, `${i}`);
       await leader.rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
     }
@@ -81,7 +93,7 @@ test("a follower that was away gets what the leader has in its log alone", async
     await cluster.equalHash();
     expect(follower.log).not.toContain("applied snapshot");
   } finally {
-    await cluster.stop();
+    await cluster.stop("SIGKILL");
   }
 }, 120_000);
 
@@ -89,7 +101,7 @@ test("a leader keeps its log for a follower that is connected and behind", async
   const network = new PeerNetwork();
   const cluster = await TestCluster.start({
     programs: Array(3).fill(kvorumOn("lmdb")),
-    args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1"],
+    args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", ...STEADY_LEADER],
     network,
   });
   try {
@@ -97,40 +109,48 @@ test("a leader keeps its log for a follower that is connected and behind", async
     await cluster.equalHash();
     const id = (await idOf(follower)).toString(16);
     network.lose([{ to: { port: follower.spec.advertisedPeerPort, id } }]);
-    for (let i = 0; i < PUTS; i++) await leader.rpc.call(kv.put, put({ key: Buffer.from("k") }));
+    // They go together, since the follower ends a connection on which it hears nothing for long.
+    const request = put({ key: Buffer.from("k") });
+    await Promise.all(Array.from({ length: PUTS }, () => leader.rpc.call(kv.put, request)));
     await expect.poll(() => leader.log).toContain("saved snapshot to disk");
     network.heal();
     await cluster.equalHash();
     expect(follower.log).not.toContain("applied snapshot");
     expect(leader.log).toContain("keeping the log for a follower that is behind");
   } finally {
-    await cluster.stop();
+    await cluster.stop("SIGKILL");
   }
 }, 120_000);
 
 test("the members of a large store are started again without a snapshot", async () => {
   // Any store counts as large.
-  const limits = new URL("../../packages/server/src/shared/limits.ts", import.meta.url);
-  const patch = `import { serverLimits } from "${limits}"; serverLimits.lagStoreShare = 1e9;`;
-  const main = fileURLToPath(new URL("../../packages/server/src/main.ts", import.meta.url));
-  const command = () => [process.execPath, "--import", `data:text/javascript,${patch}`, main];
-  const cluster = await TestCluster.start({
-    programs: Array(3).fill({ ...kvorumOn("lmdb"), command }),
-    args: ["--snapshot-count", "5", "--snapshot-catchup-entries", "3"],
-  });
-  try {
-    for (const role of ["follower", "leader"] as const) {
-      const away = await cluster[role]();
-      await away.stop();
-      const { rpc } = await cluster.leader();
-      for (let i = 0; i < PUTS; i++) await rpc.call(kv.put, put({ key: Buffer.from("k") }));
-      away.launch();
-      await cluster.equalHash();
-      expect(away.log, role).not.toContain("applied snapshot");
-    }
-  } finally {
-    await cluster.stop();
+  const share = vi.spyOn(serverLimits, "lagStoreShare", "get").mockReturnValue(1e9 as never);
+  onTestFinished(() => share.mockRestore());
+  const cluster = await EmbeddedCluster.reserve(3);
+  const flags = {
+    "initial-cluster": cluster.initialCluster(),
+    "snapshot-count": 5,
+    "snapshot-catchup-entries": 3,
+  };
+  const members = await Promise.all([0, 1, 2].map((i) => cluster.start(i, { flags })));
+  for (const role of ["follower", "leader"]) {
+    const away = await eventually(`a ${role}`, 60_000, async () => {
+      const statuses = await Promise.all(members.map(({ client }) => client.maintenance.status()));
+      const leader = statuses.findIndex(({ header, leader }) => header.memberId === leader);
+      if (leader < 0) return undefined;
+      return role === "leader" ? leader : (leader + 1) % 3;
+    });
+    await members[away]!.stop();
+    for (let i = 0; i < PUTS; i++) await members[(away + 1) % 3]!.client.kv.put("k", "");
+    members[away] = await cluster.start(away, { flags });
+    const hashes = members.map(async ({ client }) => {
+      const { header } = await client.kv.get("k");
+      return (await client.maintenance.hashKv(header.revision)).hash;
+    });
+    expect(new Set(await Promise.all(hashes)).size).toBe(1);
+    expect(cluster.logs[away], role).not.toContain("applied snapshot");
   }
+  expect(cluster.logs.join()).toContain("keeping the log for a follower that is behind");
 }, 120_000);
 
 /** An engine that forgets is built anew from the db file at each start. */
@@ -152,6 +172,7 @@ test.each(Object.entries(FORMS))(
         const value = Buffer.alloc(i * 10_000, `${i}`);
         await rpc.call(kv.put, put({ key: Buffer.from(`k${i}`), value }));
       }
+      await expect.poll(() => cluster.at(0).log).toContain("saved snapshot to disk");
       const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]), serializable: true };
       const { kvs: expected } = await rpc.call(kv.range, range(everything));
       for (const [engine, form] of Object.entries(forms)) {
@@ -161,12 +182,12 @@ test.each(Object.entries(FORMS))(
           return kvs.length === PUTS ? kvs : undefined;
         });
         expect(found).toEqual(expected);
-        expect(learner.log).toContain("applied snapshot");
+        await expect.poll(() => learner.log).toContain("applied snapshot");
         expect(/"form":"(\w+)"/.exec(learner.log)?.[1], engine).toBe(form);
         expect(learner.log).not.toContain("failed to save");
       }
     } finally {
-      await cluster.stop();
+      await cluster.stop("SIGKILL");
     }
   },
   300_000,
