@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import {
@@ -23,6 +22,7 @@ import type { ClusterMember } from "../support/cluster-member.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
 import { whyNotMixed } from "../support/etcd-release.ts";
+import { ctlAt } from "../support/on-call.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, maintenance, put, range } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
@@ -187,8 +187,8 @@ testUnless(whyNotMixed())(
       const member = cluster.at(0);
       const file = join(scratchDirectory("repair"), "snapshot.db");
       const repairFrom = async (...flags: string[]) => {
-        const save = ["--endpoints", cluster.at(1).endpoint, "snapshot", "save", file];
-        expect(await run(kvorumctl, save)).toMatchObject({ code: 0 });
+        const saved = await ctlAt(cluster.at(1).endpoint).text(["snapshot", "save", file]);
+        expect(saved).toMatchObject({ code: 0 });
         const dataDir = ["--data-dir", member.spec.dataDir];
         return run(kvorumutl, ["repair", ...dataDir, "--snapshot", file, ...flags]);
       };

@@ -4,15 +4,18 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { ADOPT, etcdOf } from "../support/etcd-adoption.ts";
+import { ctlAt } from "../support/on-call.ts";
 import { kv, put, range } from "../support/rpc.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /** Real members that meet data of another history, or write other data than their peers. */
+
+useSmallSegments();
 
 const KVORUM = { ...kvorumOn("lmdb"), mayRepair: true };
 const ALARM = /another history|other data for the same entries|repaired the store/;
@@ -44,8 +47,7 @@ async function read({ rpc }: ClusterMember, key = "k"): Promise<string> {
 async function snapshotWith(member: ClusterMember, value: string): Promise<string> {
   await write(member, value);
   const file = join(scratchDirectory("snapshot"), "saved.db");
-  const flags = [`--endpoints=${member.endpoint}`, "--dial-timeout=60s"];
-  expect(await run(kvorumctl, [...flags, "snapshot", "save", file])).toMatchObject({ code: 0 });
+  expect(await ctlAt(member.endpoint).text(["snapshot", "save", file])).toMatchObject({ code: 0 });
   return file;
 }
 
@@ -154,11 +156,10 @@ etcd.test(
   "one snapshot is one history, whichever tool restores it",
   async () => {
     const source = await start([KVORUM]);
-    const ctl = (...args: string[]) =>
-      run(kvorumctl, [`--endpoints=${source.at(0).endpoint}`, "--dial-timeout=60s", ...args]);
+    const ctl = ctlAt(source.at(0).endpoint);
     await snapshotWith(source.at(0), "compacted");
     for (const args of ["lease grant 1", "lease grant 600", "role add r", "compact 2"]) {
-      expect(await ctl(...args.split(" "))).toMatchObject({ code: 0 });
+      expect(await ctl.text(args.split(" "))).toMatchObject({ code: 0 });
     }
     const file = await snapshotWith(source.at(0), "restored");
     for (const bump of [["--bump-revision=0"], ["--bump-revision=1000", "--mark-compacted"]]) {

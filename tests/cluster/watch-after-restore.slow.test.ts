@@ -1,27 +1,28 @@
-import { execFile, spawn } from "node:child_process";
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { owned, scaled, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
+import { ctlAt } from "../support/on-call.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, put } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 import { Relay } from "../ui/relay.ts";
 
 /** A watch resumes in its own history, whatever member it finds, and in no other. */
 
-const tool = (name: string) =>
-  fileURLToPath(new URL(`../../packages/ctl/bin/${name}.js`, import.meta.url));
-const run = (name: string, ...args: string[]) =>
-  promisify(execFile)(process.execPath, [tool(name), ...args]);
+useSmallSegments();
 
+const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
 const KVORUM = kvorumOn("lmdb");
 const CHANGED = { refusal: "historyChanged", code: "FAILED_PRECONDITION" };
 const etcd = findEtcd();
@@ -70,7 +71,7 @@ async function untilWatchers({ clientUrl }: ClusterMember, count: number): Promi
 
 async function save({ endpoint }: ClusterMember): Promise<string> {
   const file = join(scratchDirectory("snapshot"), "saved.db");
-  await run("kvorumctl", `--endpoints=${endpoint}`, "--dial-timeout=60s", "snapshot", "save", file);
+  expect(await ctlAt(endpoint).text(["snapshot", "save", file])).toMatchObject({ code: 0 });
   return file;
 }
 
@@ -84,14 +85,15 @@ async function restart(member: ClusterMember, change = (): unknown => undefined)
 
 function restore(member: ClusterMember, file: string): Promise<void> {
   const { name, peerUrl, spec } = member;
-  return restart(member, () => {
+  return restart(member, async () => {
     member.wipe();
     const peers = [
       `--initial-cluster=${name}=${peerUrl}`,
       `--initial-advertise-peer-urls=${peerUrl}`,
     ];
     const place = [`--name=${name}`, `--data-dir=${spec.dataDir}`, "--bump-revision=0"];
-    return run("kvorumutl", "snapshot", "restore", file, ...place, ...peers);
+    const restored = await run(kvorumutl, ["snapshot", "restore", file, ...place, ...peers]);
+    expect(restored).toMatchObject({ code: 0 });
   });
 }
 
@@ -196,7 +198,7 @@ test("what waits for a lock or an election fails, in the client and in kvorumctl
     ["make-mirror", "--prefix=k", mirror.endpoint],
   ].map(async (args) => {
     const flags = [`--endpoints=${member.endpoint}`, "--dial-timeout=60s", "--command-timeout=60s"];
-    const child = owned(spawn(process.execPath, [tool("kvorumctl"), ...flags, ...args]));
+    const child = owned(spawn(process.execPath, [KVORUMCTL, ...flags, ...args]));
     if (args.includes("--interactive")) child.stdin.write("watch k\n");
     const [error, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
     return { args, code, error };
