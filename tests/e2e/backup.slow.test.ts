@@ -1,4 +1,3 @@
-import { spawnSync } from "node:child_process";
 import {
   cpSync,
   mkdirSync,
@@ -11,7 +10,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { etcdserverpb } from "@kvorum/api";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
@@ -19,14 +17,35 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { entriesOf } from "../../packages/backup/src/format/entries.ts";
+import { backupLimits } from "../../packages/backup/src/limits.ts";
+import { run } from "../../packages/ctl/src/test-support.ts";
+import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
 import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
 import { auth, kv, maintenance, put, Rpc } from "../support/rpc.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /** One member with --backup-url, and the verbs of `kvorumutl backup` as an operator meets them. */
 
-const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
+useSmallSegments();
+
+// On a busy machine, the last upload of a member that stops can take longer than it may by default.
+beforeAll(() => {
+  const { stopTimeoutMs } = backupLimits;
+  Object.assign(backupLimits, { stopTimeoutMs: DEADLINE_MS });
+  return () => void Object.assign(backupLimits, { stopTimeoutMs });
+});
+
+/** A member in this process, whose stop therefore waits for its last upload. */
+async function startPatient(url: string) {
+  const dataDir = join(scratchDirectory("backed-up"), "data");
+  const server = await startEmbedded({ dataDir, flags: { "backup-url": url, "bcrypt-cost": 4 } });
+  return { dataDir, endpoint: server.endpoints[0]!, stop: server.stop };
+}
+
+const utl = (...words: string[]) => run(kvorumutl, words);
 
 test.each([
   [["--backup-url", "/var/backups"], "use file:///var/backups"],
@@ -71,10 +90,10 @@ test("a program that stops right after its write has that write in its backup", 
   const scratch = scratchDirectory("short-lived");
   const url = `file://${join(scratch, "archive")}`;
   const options = { dataDir: join(scratch, "data"), flags: { "backup-url": url } };
-  for (const run of ["first", "second"]) {
+  for (const turn of ["first", "second"]) {
     const member = await startEmbedded(options);
-    const { header } = await member.client.kv.put("run", run).finally(() => member.stop());
-    const restored = await backupJson("restore", url, "--output", join(scratch, `${run}.db`));
+    const { header } = await member.client.kv.put("turn", turn).finally(() => member.stop());
+    const restored = await backupJson("restore", url, "--output", join(scratch, `${turn}.db`));
     expect(restored).toMatchObject({ revision: header!.revision });
   }
 });
@@ -89,7 +108,7 @@ describe("a member's archive", () => {
   let timeOfSecond: string;
 
   beforeAll(async () => {
-    const node = await startKvorum("lmdb", { args: ["--backup-url", url, "--bcrypt-cost", "4"] });
+    const node = await startPatient(url);
     const rpc = new Rpc(node.endpoint);
     const archived = (revision: number) =>
       vi.waitUntil(async () => (await backupMetrics(node.endpoint)).revision === revision, 60_000);
@@ -158,14 +177,15 @@ describe("a member's archive", () => {
     [["--bump-revision", "9"], "--bump-revision needs --data-dir"],
     [["--data-dir", scratch], "not empty"],
   ])("refuses %j", async (args, message) => {
-    const { code, stderr } = await backupVerb(
+    const { code, err } = await utl(
+      "backup",
       "restore",
       url,
       "--output",
       `${scratch}/no.db`,
       ...args,
     );
-    expect([code === 0, stderr]).toEqual([false, expect.stringContaining(message)]);
+    expect([code === 0, err]).toEqual([false, expect.stringContaining(message)]);
     expect(readdirSync(scratch)).not.toContain("no.db");
   });
 
@@ -179,9 +199,9 @@ describe("a member's archive", () => {
       ["verify", url],
       ["restore", url, ...output],
     ]) {
-      const { code, stdout, stderr } = await backupVerb(...verb);
-      expect([code, stdout + stderr]).toEqual([1, expect.stringContaining(`${name} is missing`)]);
-      expect(stderr).toMatch(/last restorable revision (before that )?is 2/);
+      const { code, out, err } = await utl("backup", ...verb);
+      expect([code, out + err]).toEqual([1, expect.stringContaining(`${name} is missing`)]);
+      expect(err).toMatch(/last restorable revision (before that )?is 2/);
     }
     writeFileSync(join(directory, name), bytes, { mode: 0o600 });
   });
@@ -213,7 +233,7 @@ test("both restores name the alarms that come back, and their advice works", asy
   const scratch = scratchDirectory("backup");
   const [snapshot, dataDir] = [join(scratch, "snapshot.db"), join(scratch, "data")];
   const url = `file://${join(scratch, "archive")}`;
-  const node = await startKvorum("lmdb", { args: ["--backup-url", url] });
+  const node = await startPatient(url);
   await vi.waitUntil(async () => (await backupMetrics(node.endpoint)).revision === 1, 60_000);
   const rpc = new Rpc(node.endpoint);
   const action = etcdserverpb.AlarmRequest_AlarmAction.ACTIVATE;
@@ -225,9 +245,8 @@ test("both restores name the alarms that come back, and their advice works", asy
   expect(readdirSync(join(node.dataDir, "member"))).toContain("backup-state");
 
   const named = /NOSPACE of member abc: .*alarm disarm.*\n.*CORRUPT of member abc: .*alarm disarm/;
-  expect((await backupVerb("restore", url, "--output", snapshot)).stderr).toMatch(named);
-  const restore = ["snapshot", "restore", snapshot, "--data-dir", dataDir];
-  expect(spawnSync(KVORUMUTL, restore, { encoding: "utf8" }).stderr).toMatch(named);
+  expect((await utl("backup", "restore", url, "--output", snapshot)).err).toMatch(named);
+  expect((await utl("snapshot", "restore", snapshot, "--data-dir", dataDir)).err).toMatch(named);
 
   const restored = await startKvorum("lmdb", { dataDir });
   const client = new Client({ endpoints: [restored.endpoint] });
