@@ -7,6 +7,8 @@ import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { memorySink, run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import type { Program } from "../support/cluster-member.ts";
+import { copyDirectory } from "../support/copy-directory.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
 import { base64, ctlAt, datedWrite, stateOf } from "../support/on-call.ts";
 import { findEtcd } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
@@ -35,6 +37,13 @@ function pasted(text: string): string[] {
   const command = [...text.matchAll(/^ {2}(kvorumctl .*)$/gm)].at(-1)![1];
   const script = `kvorumctl() { printf '%s\\0' "$@"; }; ${command}`;
   return execFileSync("bash", ["-c", script], { encoding: "utf8" }).split("\0").slice(0, -1);
+}
+
+/** A printed command has no time-outs, and a starved member would miss the defaults. */
+function runPatiently(words: readonly string[]) {
+  const limit = `${DEADLINE_MS}ms`;
+  const env = { KVORUMCTL_COMMAND_TIMEOUT: limit, KVORUMCTL_DIAL_TIMEOUT: limit };
+  return run(kvorumctl, words, { env });
 }
 
 /** A sink that calls `act` when `text` is printed. */
@@ -108,7 +117,7 @@ describe.each(["kvorum", "etcd"])("against %s", (kind) => {
     const planned = await node.ctl.text(words);
     expect(planned.out).toMatch(/needs at least \d+ transactions/);
     await node.kv.put("/many/7", "newer");
-    const { code, out } = await run(kvorumctl, ["-wjson", ...pasted(planned.err)]);
+    const { code, out } = await runPatiently(["-wjson", ...pasted(planned.err)]);
     expect([code, JSON.parse(out)]).toMatchObject([
       1,
       { not_written: [{ key: base64("/many/7"), reason: "conflict" }], result: { written: 49 } },
@@ -126,7 +135,7 @@ describe.each(["kvorum", "etcd"])("against %s", (kind) => {
       const first = await node.ctl.text(words, { interrupted: interrupted as AbortSignal });
       expect([first.code, (first.out + first.err).includes("\x1b")]).toEqual([5, false]);
       expect((await stateOf(node.client, prefix)).length).toSatisfy((n: number) => n > 0 && n < 50);
-      expect((await run(kvorumctl, pasted(first.err))).code).toBe(0);
+      expect((await runPatiently(pasted(first.err))).code).toBe(0);
       expect(await stateOf(node.client, prefix)).toEqual(
         await stateOf(node.client, prefix, revision),
       );
@@ -194,7 +203,7 @@ describe("against one member", () => {
         "--escaped",
         `--to-revision=${revision}`,
       ]);
-      expect((await run(kvorumctl, pasted(planned.err))).code).toBe(0);
+      expect((await runPatiently(pasted(planned.err))).code).toBe(0);
       expect(String((await node.kv.get(key)).kvs[0]!.value)).toBe("old");
     },
   );
@@ -272,12 +281,11 @@ describe("against one member", () => {
     };
     const timeOf = async (key: string) => (await node.ctl.json("history", key)).versions[0].time;
     const kept = await datedWrite(client, () => kv.put("kept", ""));
-    await restart("SIGTERM", () => cpSync(member.spec.dataDir, copy, { recursive: true }));
+    await restart("SIGTERM", () => copyDirectory(member.spec.dataDir, copy));
     const undone = await datedWrite(client, () => kv.put("undone", ""));
     await restart("SIGTERM", () => {
       cpSync(file, join(copy, "member", "revision-times"));
-      member.wipe();
-      cpSync(copy, member.spec.dataDir, { recursive: true });
+      copyDirectory(copy, member.spec.dataDir);
     });
     expect((await client.diagnostics.revisionTimes([undone.revision])).timesMs).toEqual([0n]);
     await restart("SIGKILL", () => {
