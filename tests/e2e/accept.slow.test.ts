@@ -19,8 +19,11 @@ import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
 import { onceEach } from "../support/once-each.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 import { takenInTurn } from "../support/turns.ts";
+
+useSmallSegments();
 
 /** A value that no engine compresses. */
 const mark = (name: string) => createHash("sha256").update(name).digest();
@@ -330,6 +333,8 @@ describe("authentication", () => {
 test("a member that serves on says whether a restart would find a source", async () => {
   const outlookOf = async (member: SoleMember) =>
     member.with(async ({ maintenance }) => {
+      // A hash waits for the engine's commit, which must not meet the rewriting of its file.
+      await maintenance.hashKv(0);
       flipValue(member.dataDir, mark("a"));
       await expect(maintenance.hashKv(0)).rejects.toThrow();
       return eventually(
