@@ -6,6 +6,7 @@ import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
+import { DEADLINE_MS } from "../support/deadline.ts";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
@@ -19,11 +20,16 @@ const MEMBER = [
   "--log-level debug --listen-peer-urls unix://p:1",
   "--listen-client-urls unix://c:1 --advertise-client-urls unix://c:1",
 ].join(" ");
-const PUT = '"$NODE" "$CTL" --endpoints unix://c:1 --command-timeout 30s put k v >/dev/null';
+const PUT = '"$NODE" "$CTL" --endpoints unix://c:1 put k v >/dev/null';
+/** A starved process would miss the defaults of 5 and 2 seconds. */
+const PATIENT = {
+  KVORUMCTL_COMMAND_TIMEOUT: `${DEADLINE_MS}ms`,
+  KVORUMCTL_DIAL_TIMEOUT: `${DEADLINE_MS}ms`,
+};
 let node: ServerProcess;
 
 beforeAll(async () => {
-  node = await startKvorum("lmdb");
+  node = await startKvorum("lmdb", { args: ["--bcrypt-cost=4"] });
 });
 afterAll(() => node?.stop());
 
@@ -34,7 +40,7 @@ async function shell(line: string) {
     utl() { "$NODE" "$UTL" "$@"; }
     ${line}`;
   const tools = { NODE: process.execPath, CTL: tool("kvorumctl"), UTL: tool("kvorumutl") };
-  const env = { ...process.env, ...tools };
+  const env = { ...process.env, ...PATIENT, ...tools };
   const child = spawn("sh", ["-c", script], { env, stdio: ["ignore", "pipe", "pipe"] });
   const [out, err, [code]] = await Promise.all([
     text(child.stdout),
@@ -70,7 +76,7 @@ test("a password takes one line of a script's input", async () => {
 
 test("a lock is held while its command runs, however often it is told to end", async () => {
   const command = `kill $PPID; sleep 0.3; kill $PPID; sleep 0.3`;
-  expect((await shell(`ctl lock held -- sh -c '${command}'`)).code).toBe(0);
+  expect((await shell(`ctl lock --ttl 600 held -- sh -c '${command}'`)).code).toBe(0);
 });
 
 testUnless(process.platform === "linux" ? undefined : "needs /proc")(
@@ -117,9 +123,9 @@ test("a member whose working directory is removed goes on starting threads", asy
     "$NODE" ${there(MEMBER)} --data-dir ${at}/data >/dev/null 2>&1 & member=$!
     cd ${at}; ${there(PUT)}
     # A thread that is starting just then would still fail; after this none is.
-    "$NODE" "$CTL" --endpoints unix://${at}/c:1 --command-timeout 30s defrag >/dev/null
+    "$NODE" "$CTL" --endpoints unix://${at}/c:1 defrag >/dev/null
     rmdir old
-    "$NODE" "$CTL" --endpoints unix://${at}/c:1 --command-timeout 30s user add a:b 2>&1
+    "$NODE" "$CTL" --endpoints unix://${at}/c:1 user add a:b 2>&1
     kill $member`);
   expect(out).toBe("User a created\n");
 });
@@ -135,19 +141,19 @@ test("a lock ends with its command, not with what that has left running", async 
   onTestFinished(() => rmSync(hold, { force: true }));
   const waiter = `(while [ -e ${hold} ]; do sleep 0.1; done) &`;
   const { out } = await shell(
-    `touch ${hold}; ctl lock l -- sh -c '${waiter}' >/dev/null 2>&1; ctl get l --prefix; echo free`,
+    `touch ${hold}; ctl lock --ttl 600 l -- sh -c '${waiter}' >/dev/null 2>&1; ctl get l --prefix; echo free`,
   );
   expect(out).toBe("free\n");
 });
 
 test("an interactive watch has the bytes of its key", async () => {
   const seen = join(scratchDirectory("ctl-watch"), "seen");
-  const untilSeen = `for i in $(seq 100); do grep -qs PUT ${seen} && break; sleep 0.1; done`;
+  const untilSeen = `for i in $(seq ${DEADLINE_MS / 100}); do grep -qs PUT ${seen} && break; sleep 0.1; done`;
   const { out } = await shell(
     `ctl put é v >/dev/null; (echo 'watch é --rev 1'; ${untilSeen}) | ctl watch -i >${seen}; cat ${seen}`,
   );
   expect(out).toBe("PUT\né\nv\n");
-}, 60_000);
+});
 
 test("a restored member whose engine's files are lost does not start empty", async () => {
   const directory = scratchDirectory("lost-restore");
