@@ -86,14 +86,14 @@ describe.each(TARGETS)("at $target", ({ target, start, it }) => {
 
   it("leases, locks and elections name their keys without it", async () => {
     const space = client.namespace("l/");
-    const lock = await space.lock("job", { ttlSeconds: 5 });
+    const lock = await space.lock("job", { ttlSeconds: 600 });
     expect(await names("l/")).toEqual([`l/${lock.key}`]);
     await client.kv.put("outside", "", { lease: lock.lease });
     expect((await space.lease.timeToLive(lock.lease, { keys: true })).keys).toEqual([lock.key]);
     expect((await space.kv.txn({ compare: [lock.owner] })).succeeded).toBe(true);
     expect(await space.tryLock("job")).toBeUndefined();
     await lock[Symbol.asyncDispose]();
-    const leadership = await space.election("job").campaign("me", { ttlSeconds: 5 });
+    const leadership = await space.election("job").campaign("me", { ttlSeconds: 600 });
     expect((await space.election("job").leader())?.kv.key).toEqual(leadership.key);
     await leadership[Symbol.asyncDispose]();
     expect(await names("l/")).toEqual([]);

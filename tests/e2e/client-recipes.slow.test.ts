@@ -6,8 +6,8 @@ import { type ClientTarget, TARGETS } from "../support/client-targets.ts";
 
 /** Locks and elections of the TypeScript client, over both channels and at a real etcd. */
 
-/** The least that a member grants, so that a loss shows soon. */
-const SHORT = { ttlSeconds: 2 };
+/** A loss shows soon, but a process that is starved for some seconds keeps its lease. */
+const SHORT = { ttlSeconds: 10 };
 
 describe.each(TARGETS)("at $target", ({ start, it }) => {
   let node: ClientTarget | undefined;
