@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { scratchDirectory } from "@kvorum/base/testing";
-import { describe, expect } from "vitest";
+import { startEmbedded } from "@kvorum/server";
+import { describe, expect, onTestFinished, vi } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
   channelOf,
@@ -226,18 +227,20 @@ describe("tokens", () => {
   always(
     "expire when they are not used",
     async () => {
-      const node = await startKvorum("memory", { args: [...FAST, "--auth-token-ttl=4"] });
-      const rpc = new Rpc(node.endpoint);
+      const flags = { "bcrypt-cost": 4, "auth-token-ttl": 200 };
+      await using server = await startEmbedded({ backend: "memory", flags });
+      const rpc = new Rpc(server.endpoints[0]!);
       await enableWithRoot(rpc, "r");
       const { token } = await rpc.call(auth.authenticate, { name: "root", password: "r" });
       await rpc.call(auth.userList, {}, 60_000, token);
-      await new Promise((resolve) => setTimeout(resolve, 5_000));
+      const now = performance.now.bind(performance);
+      const later = vi.spyOn(performance, "now").mockImplementation(() => now() + 201_000);
+      onTestFinished(() => later.mockRestore());
       await expect(rpc.call(auth.userList, {}, 60_000, token)).rejects.toMatchObject({
         code: 16,
         details: "etcdserver: invalid auth token",
       });
       rpc.close();
-      await node.stop();
     },
     TEST_TIMEOUT_MS,
   );
