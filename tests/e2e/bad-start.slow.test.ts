@@ -226,11 +226,9 @@ test.each(["its beginning", "a snapshot"])(
   async (start) => {
     const often = ["--snapshot-count", start === "a snapshot" ? "3" : "1000"];
     // Their peer URLs differ, and so do their ids.
-    const [own, other] = [await startKvorum("lmdb"), await startKvorum("lmdb", { args: often })];
-    for (let i = 0; i < 8; i++) await write(own, "k", "own");
-    for (let i = 0; i < 12; i++) await write(other, "k", "other");
-    await Promise.all([own.stop(), other.stop()]);
-    const { dataDir } = own;
+    const [dataDir, other] = [await filled("lmdb"), await startKvorum("lmdb", { args: often })];
+    for (let i = 0; i < 24; i++) await write(other, "k0", "other");
+    await other.stop();
     const args = ["--wal-dir", join(other.dataDir, "member", "wal")];
     const received = join(dataDir, "member/snap/db-00000000000001000.received");
     writeFileSync(received, "");
@@ -244,7 +242,7 @@ test.each(["its beginning", "a snapshot"])(
     );
     const again = await startKvorum("lmdb", { dataDir });
     onTestFinished(() => again.stop());
-    expect(await read(again, "k")).toBe("own");
+    expect(await read(again, "k0")).toBe(VALUE);
   },
 );
 
