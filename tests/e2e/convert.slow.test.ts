@@ -15,8 +15,11 @@ import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import { onceEach } from "../support/once-each.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /** The engine is a flag, also for a directory that has data. */
+
+useSmallSegments();
 
 const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const GATED = pathOf("../support/gated-engine.mjs");

@@ -1,7 +1,14 @@
 import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { loadEngine } from "@kvorum/backends";
+import { isBundled } from "../../scripts/package/state.mjs";
+
+// The sources would take longer to load than the rest of a start. In a test's own process, vitest
+// can't resolve an `import` of the bundle from here.
+const { loadEngine } = isBundled()
+  ? createRequire(import.meta.url)("../../dist/engine.js")
+  : await import("@kvorum/backends");
 
 const leveldb = await loadEngine("leveldb");
 
