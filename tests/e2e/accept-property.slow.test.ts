@@ -16,6 +16,7 @@ import {
   revisionId,
 } from "../support/random-damage.ts";
 import { type RestoreOptions, SoleMember, valuesOf } from "../support/salvage.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 import { rollBackStore, storeOf } from "../support/store-damage.ts";
 import { takenInTurn } from "../support/turns.ts";
 
@@ -50,6 +51,8 @@ const BEGINNINGS: Record<string, RestoreOptions> = {
   migrated: { etcd, flags: [] },
   "migrated by etcdutl with a bump": { etcd, etcdutl: findRestorer(etcd), flags: BUMP },
 };
+
+useSmallSegments();
 
 interface Write {
   readonly key: string;

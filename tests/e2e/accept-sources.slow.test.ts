@@ -15,9 +15,12 @@ import { etcdOf } from "../support/etcd-adoption.ts";
 import { onceEach } from "../support/once-each.ts";
 import { findRestorer } from "../support/processes.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 import { deleteStore, flipValue, storeOf } from "../support/store-damage.ts";
 
 /** Which sources a repair and a salvage believe, and which store they take for the newest. */
+
+useSmallSegments();
 
 const { path: etcd, test: testWithEtcd } = etcdOf("3.7");
 const MARK = createHash("sha256").update("mark").digest();
