@@ -1,10 +1,15 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
-import { DEADLINE_MS } from "../support/deadline.ts";
 import { findEtcd } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
-import { base64, type ConsoleCluster, callOf, startRealEtcd } from "./console-clusters.ts";
+import {
+  base64,
+  type ConsoleCluster,
+  callOf,
+  LONG_ELECTION_TIMEOUT,
+  startRealEtcd,
+} from "./console-clusters.ts";
 import { launchBrowser, noBrowser } from "./support.ts";
 
 /** Authentication where one server's verdict is not enough: on three members, and with etcd. */
@@ -41,7 +46,6 @@ async function tokenOf(call: ConsoleCluster["call"], name: string): Promise<stri
 async function newTab(): Promise<Page> {
   const page = await browser.newPage();
   onTestFinished(() => page.close());
-  page.setDefaultTimeout(DEADLINE_MS);
   return page;
 }
 
@@ -54,7 +58,7 @@ async function signIn(page: Page, name: string): Promise<void> {
 }
 
 inBrowser("three members stay healthy while tokens expire and members restart", async () => {
-  const args = ["--bcrypt-cost=4", `--auth-token-ttl=${TOKEN_TTL_SECONDS}`];
+  const args = ["--bcrypt-cost=4", `--auth-token-ttl=${TOKEN_TTL_SECONDS}`, LONG_ELECTION_TIMEOUT];
   const programs = ["lmdb", "lmdb", "lmdb"].map(kvorumOn);
   const cluster = await TestCluster.start({ programs, args });
   onTestFinished(() => cluster.stop("SIGKILL"));

@@ -19,11 +19,17 @@ export interface ConsoleCluster {
 /** Passwords are hashed as quickly as can be. */
 const args = ["--bcrypt-cost", "4"];
 
+/** For a cluster that must keep its leader, even if a busy machine stalls that for some seconds. */
+export const LONG_ELECTION_TIMEOUT = "--election-timeout=10000";
+
 /** One member on each engine, the first of which serves the console. */
 export async function startEngines(
   engines = ["lmdb", "leveldb", "sqlite"],
 ): Promise<ConsoleCluster> {
-  const cluster = await TestCluster.start({ programs: engines.map(kvorumOn), args });
+  const cluster = await TestCluster.start({
+    programs: engines.map(kvorumOn),
+    args: [...args, LONG_ELECTION_TIMEOUT],
+  });
   await cluster.leader();
   const url = cluster.at(0).clientUrl;
   const relay = await Relay.before(url);
@@ -33,7 +39,7 @@ export async function startEngines(
     call: callOf(url),
     async stop() {
       relay.stop();
-      await cluster.stop();
+      await cluster.stop("SIGKILL");
     },
     async open(page, fragment) {
       await page.goto(`http://${relay.endpoint}/ui/#${fragment}`);

@@ -3,7 +3,7 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach } from "vitest";
 import { type ConsoleCluster, put, startEngines } from "./console-clusters.ts";
-import { launchBrowser, noBrowser, resetTab } from "./support.ts";
+import { beginIntercepting, launchBrowser, noBrowser, resetTab } from "./support.ts";
 
 let browser: Browser;
 export let cluster: ConsoleCluster;
@@ -19,8 +19,7 @@ export function setUpConsole(): void {
   });
   beforeEach(async () => {
     await resetTab(page);
-    // The browser begins to intercept calls a moment after the first route is set, so one is early.
-    await page.route("**/v3/**", (route) => route.fallback());
+    await beginIntercepting(page);
   });
   afterAll(async () => {
     await Promise.all([browser?.close(), cluster?.stop()]);

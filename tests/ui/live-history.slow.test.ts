@@ -2,7 +2,6 @@ import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
-import { DEADLINE_MS } from "../support/deadline.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, put } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
@@ -45,7 +44,6 @@ async function replaceUnderLive({ program, host, later }: Setting): Promise<void
   onTestFinished(async () => void (await served?.stop()));
   const page = await browser.newPage();
   onTestFinished(() => page.close());
-  page.setDefaultTimeout(DEADLINE_MS);
   const shown = () => page.locator(".feed .feed-value").allTextContents();
 
   await page.goto(served?.address() ?? `http://${relay.endpoint}/ui/`);

@@ -3,7 +3,14 @@ import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { testUnless } from "../support/skip.ts";
-import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.ts";
+import {
+  base64,
+  type ConsoleCluster,
+  LONG_ELECTION_TIMEOUT,
+  put,
+  startEngines,
+  textAt,
+} from "./console-clusters.ts";
 import { launchBrowser, noBrowser, resetTab } from "./support.ts";
 
 /**
@@ -239,7 +246,9 @@ inBrowser("Live says that a watch has ended for lack of permission", async () =>
 });
 
 inBrowser("the console follows the leader, and warns of a frozen or lone member", async () => {
-  const two = await TestCluster.start({ programs: ["memory", "memory"].map(kvorumOn) });
+  // A transfer of the leadership is given up after one election timeout.
+  const args = [LONG_ELECTION_TIMEOUT];
+  const two = await TestCluster.start({ programs: ["memory", "memory"].map(kvorumOn), args });
   onTestFinished(() => two.stop("SIGKILL"));
   await two.leader();
   await useOwnTab();

@@ -247,14 +247,14 @@ describe.each([
 
   inBrowser("takes a time without a zone as the browser's, and shows that zone", async () => {
     const abroad = await browser.newPage({ timezoneId: "Asia/Tokyo" });
-    await cluster.open(abroad, "/revert/plain");
-    const target = abroad.getByLabel("To revision or time (Asia/Tokyo)");
     // The member has no record of a time that this test could know beforehand.
     const asked: unknown[] = [];
     await abroad.route("**/diagnostics/revisionat", (route) => {
       asked.push(route.request().postDataJSON());
       return route.fulfill({ json: { revision: "2" } });
     });
+    await cluster.open(abroad, "/revert/plain");
+    const target = abroad.getByLabel("To revision or time (Asia/Tokyo)");
     await target.fill("2027-01-03 14:05");
     await target.press("Enter");
     if (isEtcd()) await abroad.getByRole("alert").waitFor();
@@ -385,7 +385,8 @@ describe.each([
     const bar = page.getByRole("progressbar", { name: "Part that is defragmented" });
     await bar.first().waitFor();
     await page.getByText("25 % of 4.00 kB").first().waitFor();
-    await page.unroute("**/ui/api/members");
+    // The handler may be at work on the next poll.
+    await page.unrouteAll({ behavior: "wait" });
   }
 
   async function signIn(name: string, password: string): Promise<void> {

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished } from "vitest";
 import { findEtcd, type ServerProcess, startEtcd, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 import { base64, callOf } from "./console-clusters.ts";
-import { launchBrowser, noBrowser, serveConsole } from "./support.ts";
+import { beginIntercepting, launchBrowser, noBrowser, serveConsole } from "./support.ts";
 
 /** Two users of one tab: root, and ann, who may read only /app/. Root's data all say "secret". */
 
@@ -136,6 +136,7 @@ describe("the next user of a tab", () => {
 
   inBrowser("gets no response that was in flight", async () => {
     const { page } = await newTab();
+    await beginIntercepting(page);
     await page.goto(cluster.url);
     await signIn(page, "root");
     let deliver: (() => Promise<void>) | undefined;
@@ -233,6 +234,7 @@ describe("the next user of a tab", () => {
 
 inBrowser("a sign-out asks about unsaved edits, and a lock hides their keys", async () => {
   const { page } = await newTab();
+  await beginIntercepting(page);
   await page.goto(cluster.url + SECRET_KEY);
   await signIn(page, "root");
   await edit(page, "secret-draft");

@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { type Browser, chromium, type Page } from "playwright-core";
+import { DEADLINE_MS } from "../support/deadline.ts";
 import { findOnPath } from "../support/processes.ts";
 import { type ServedConsole, startServedConsole } from "../support/served-console.ts";
 
@@ -37,12 +38,12 @@ const DISABLED_FEATURES = [
 ];
 
 /** Chromium without a window. Names of `hosts` lead to this machine. */
-export function launchBrowser(
+export async function launchBrowser(
   hosts: readonly string[] = [],
   { hasPageCache = false } = {},
 ): Promise<Browser> {
   const rules = hosts.map((host) => `MAP ${host} 127.0.0.1`).join(",");
-  return chromium.launch({
+  const browser = await chromium.launch({
     executablePath: path!,
     ignoreDefaultArgs: hasPageCache ? ["--disable-back-forward-cache"] : [],
     args: [
@@ -53,6 +54,15 @@ export function launchBrowser(
       ...(rules === "" ? [] : [`--host-resolver-rules=${rules}`]),
     ],
   });
+  return browser.on("context", (context) => context.setDefaultTimeout(DEADLINE_MS));
+}
+
+/**
+ * Call this before the page loads, if a later route must catch the very next call. The browser begins
+ * to intercept calls only a moment after the first route is set.
+ */
+export async function beginIntercepting(page: Page): Promise<void> {
+  await page.route("**/v3/**", (route) => route.fallback());
 }
 
 /** Playwright's default. */
