@@ -12,7 +12,7 @@ import { enterConsole, startServedConsole } from "../support/served-console.ts";
 
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 /** Installing from a clone downloads what builds the package. */
-export const INSTALL_MAX_MS = 600_000;
+export const INSTALL_MAX_MS = 1_200_000;
 
 export async function run(
   folder: string,
