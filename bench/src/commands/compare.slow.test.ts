@@ -6,6 +6,7 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { settingsOf } from "../compare/settings.ts";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { Tally } from "../load/tally.ts";
 import { readReport } from "../report/read-report.ts";
 import { renderHtml } from "../report/render.ts";
 import { REPORTS } from "../report/test-reports.ts";
@@ -15,6 +16,11 @@ import { runCommand } from "./run-command.ts";
 
 const SLOW = fileURLToPath(new URL("../../testdata/slow-engine.mjs", import.meta.url));
 const SHORT = ["--rounds=1", "--keys=50", "--seconds=0.3", "--warmup=0", "--connections=2"];
+/**
+ * For a run that is not sliced. A closed loop would count only the calls that end in time, and fail
+ * if the server stalls for that long.
+ */
+const PACED = "--rate=100";
 
 // Without SQLite's library, as in a package that was installed without optional ones.
 vi.mock("@kvorum/backends", async (original) => {
@@ -52,7 +58,7 @@ it("reports a module by its stat(), without its secrets, and as unchecked for du
   const engines = ["made-up-word", "other-word"].map(
     (password) => `${SLOW}?reports=900000000&url=postgres://app:${password}@db/kv`,
   );
-  const { report, screen, files } = await compare(`--engines=${engines}`, "--workloads=put");
+  const { report, screen, files } = await compare(`--engines=${engines}`, "--workloads=put", PACED);
   const name = "kvorum slow?reports=900000000&url=(hidden)";
   expect(report.runs.map(({ target, storeBytes }) => [target, storeBytes])).toEqual([
     [name, 9e8],
@@ -69,7 +75,7 @@ it("sweeps over a list, with a new store for each point", async () => {
     "--engines=memory",
     "--workloads=range",
     "--value-size=900,0",
-    "--rate=100",
+    PACED,
   );
   expect(report.options.valueBytes).toBe("0, 900");
   // A range checks the length of each value.
@@ -106,7 +112,7 @@ it("runs a mix on contenders that differ in server flags", async () => {
 
 it("writes a CPU profile for each contender", async () => {
   const directory = scratchDirectory("profiles");
-  const flags = ["--engines=memory,memory", "--workloads=put", "--rate=100"];
+  const flags = ["--engines=memory,memory", "--workloads=put", PACED];
   await compare(...flags, `--cpu-profile=${directory}`);
   for (const contender of ["kvorum-memory", "kvorum-memory-2"]) {
     const folder = join(directory, contender, "put");
@@ -153,6 +159,11 @@ it("sweeps two settings of an engine, or a setting that is not the last", async 
 });
 
 it("sweeps over two lists, of ranges and of names", async () => {
+  // The heat maps need a closed loop. It counts late calls too, so that a stall leaves it some.
+  const { measure } = Tally.prototype;
+  vi.spyOn(Tally.prototype, "measure").mockImplementation(function (this: Tally, startMs, endMs) {
+    measure.call(this, startMs, endMs, "begins");
+  });
   const lists = ["--value-size=10-900,50", "--distribution=zipfian,latest"];
   const { report, screen, files } = await compare("--engines=memory", "--workloads=put", ...lists);
   expect(report.options).toMatchObject({

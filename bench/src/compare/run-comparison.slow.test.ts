@@ -8,6 +8,9 @@ import { settingsOf } from "./settings.ts";
 
 const load = { ...DEFAULT_LOAD, connections: 3, streams: 5, keyCount: 300 };
 
+/** A cluster keeps its leader, even if a busy machine stalls that for some seconds. */
+const LONG_ELECTION_TIMEOUT = "--election-timeout=10000";
+
 async function options(changes: Partial<ComparisonOptions>): Promise<ComparisonOptions> {
   return {
     kind: "compare",
@@ -29,7 +32,8 @@ it("measures three members behind TLS, at the leader and at a follower", async (
     ...setting,
     isIsolated: false,
   }));
-  const comparison = await runComparison(await options({ settings, isSecure: true }));
+  const targets = [await kvorumTarget(`memory ${LONG_ELECTION_TIMEOUT}`)];
+  const comparison = await runComparison(await options({ settings, targets, isSecure: true }));
   expect(comparison.failures).toEqual([]);
   expect(comparison.runs.map(({ workload }) => workload).sort()).toEqual(
     comparison.workloads.map(({ name }) => name).sort(),
@@ -47,7 +51,12 @@ it("measures three members behind TLS, at the leader and at a follower", async (
 
 it("puts a distance between members, which no write can shorten, and reports it", async () => {
   const settings = settingsOf([3], findWorkloads(["put"]));
-  const comparison = await runComparison(await options({ settings, roundTripMs: 40 }));
+  const targets = [await kvorumTarget(`memory ${LONG_ELECTION_TIMEOUT}`)];
+  // An open loop without a warm-up has the latency of every call, however late that ends.
+  const paced = { ...load, ratePerSecond: 100, warmupSeconds: 0, seconds: 0.15 };
+  const comparison = await runComparison(
+    await options({ settings, targets, load: paced, roundTripMs: 40 }),
+  );
   expect(comparison).toMatchObject({ failures: [], options: { roundTripMs: 40 } });
   const measured = comparison.runs.filter(({ result }) => result.total > 0);
   expect(measured).not.toEqual([]);

@@ -378,7 +378,7 @@ it("spreads the load over three members with TLS", async () => {
   fs.writeFileSync(join(directory, "metrics.txt"), METRICS);
   const own = ["--snapshot", file, "--metrics", join(directory, "metrics.txt")];
   // On a busy machine, the default timeout would let a member start an election.
-  const cluster = ["--members=3", "--tls", "--engines=lmdb --election-timeout=3000"];
+  const cluster = ["--members=3", "--tls", "--engines=lmdb --election-timeout=10000"];
   const { runs, screen } = await reportOf(argsOf("replay", ...own, ...cluster));
   expect(screen).toContain("3 members with TLS");
   expect(runs.at(-3)!.result.figures.eventsPerChange).toBeCloseTo(2.2, 1);

@@ -13,6 +13,7 @@ import { shortenAdvice } from "../advise/test-script.ts";
 import { runCommand } from "../commands/run-command.ts";
 import type { Comparison } from "../compare/run-record.ts";
 import { DEFAULT_LOAD } from "../load/load-options.ts";
+import { Tally } from "../load/tally.ts";
 import { profileSnapshot } from "./snapshot-profile.ts";
 import { type Change, type Records, saveSnapshot, times } from "./test-snapshots.ts";
 
@@ -26,6 +27,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   vi.restoreAllMocks();
+  vi.unstubAllEnvs();
 });
 
 const save = (changes: readonly Change[], others?: Records) => saveSnapshot(file, changes, others);
@@ -76,6 +78,14 @@ const argsOf = (...more: string[]) => [
   ...["--json", join(directory, "report.json"), "--html", join(directory, "report.html"), ...more],
 ];
 const SHORT = ["--rounds=1", "--seconds=0.2", "--warmup=0", "--connections=2"];
+
+/** Lets a closed loop count the calls that end too late. It has no others if its server stalls. */
+function countLateCalls(): void {
+  const { measure } = Tally.prototype;
+  vi.spyOn(Tally.prototype, "measure").mockImplementation(function (this: Tally, startMs, endMs) {
+    measure.call(this, startMs, endMs, "begins");
+  });
+}
 
 it.each([
   ["cut in half", (bytes: Buffer) => bytes.subarray(0, 4096 * 4), /truncated/],
@@ -135,9 +145,12 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
   }));
   await save(changes, OBSTACLES);
   shortenAdvice();
+  countLateCalls();
   const before = fs.readFileSync(file);
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   vi.spyOn(process.stderr, "write").mockImplementation(() => true);
+  // A stall must not cause an election. A sole member keeps the default, and with it a short lease.
+  if (members > 1) vi.stubEnv("ETCD_ELECTION_TIMEOUT", "10000");
   const engines = "--engines=lmdb?values=plain,leveldb?values=plain";
   await runCommand(argsOf(...SHORT, engines, "--streams=5", `--members=${members}`));
   const screen = log.mock.calls.join("\n");
@@ -161,6 +174,7 @@ it.each([1, 3])("advises on a snapshot with %d members, and shows none of it", a
 it("compares on a snapshot's keys and values, and shows none of them", async () => {
   // A server is primed with fewer puts if they are large.
   await save(times(30, (i) => ({ key: `/secret/${i}`, value: "secret".repeat(200 * i) })));
+  countLateCalls();
   const log = vi.spyOn(console, "log").mockImplementation(() => undefined);
   const args = (workloads: string) => [
     "compare",
