@@ -13,17 +13,22 @@ import { join } from "node:path";
 import { BackendError, type Engine, loadEngine } from "@kvorum/backends";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { Client, compare, op } from "@kvorum/client";
-import { beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/src/embed.ts";
+import { repairLimits } from "../../packages/server/src/operations/repair/limits.ts";
 import { backupMetrics } from "../support/backup.ts";
 import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
+import { DEADLINE_MS } from "../support/deadline.ts";
+import { SMALL_SEGMENT_BYTES, useSmallSegments } from "../support/small-segments.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** The repair of a sole member: by its start, and by `kvorumutl repair`. */
+
+useSmallSegments();
 
 const MARK = randomBytes(64);
 const root = scratchDirectory("repair");
@@ -90,13 +95,11 @@ async function saveSnapshot({ maintenance }: Client, name: string): Promise<void
   writeFileSync(inRoot(name), Buffer.concat(parts));
 }
 
-/** Waits until the archive has a base. */
-async function backedUp(endpoint: string): Promise<void> {
-  await eventually(
-    "a base",
-    60_000,
-    async () => (await backupMetrics(endpoint)).revision || undefined,
-  );
+/** Waits until the archive has the member's revision. The upload at a stop may run out of time. */
+async function backedUp({ kv }: Client, endpoint: string): Promise<void> {
+  const { revision } = (await kv.get("any")).header;
+  const isArchived = async () => (await backupMetrics(endpoint)).revision === revision || undefined;
+  await eventually(`backup of revision ${revision}`, DEADLINE_MS, isArchived);
 }
 
 function replaceDirectory(directory: string, copy: string): void {
@@ -108,6 +111,8 @@ const withBackup = { flags: { "backup-url": backupUrl } };
 
 beforeAll(async () => {
   peerUrl = `http://127.0.0.1:${await lastingPort()}`;
+  // On a busy machine, this limit would end the reopens before their number does.
+  vi.spyOn(repairLimits, "reopeningMsMax", "get").mockReturnValue(DEADLINE_MS as never);
 });
 
 describe("a member whose WAL is complete", () => {
@@ -351,12 +356,12 @@ describe("a member whose first WAL segment is purged", () => {
     rmSync(dataDir, { recursive: true, force: true });
     await withMember(async (client, at) => {
       await client.kv.put("marked", MARK);
-      await backedUp(at);
+      await backedUp(client, at);
       await saveSnapshot(client, "early.db");
     }, withBackup);
     copyDirectory(storeOf(dataDir), inRoot("early-store"));
     copyDirectory(inRoot("archive"), inRoot("early-archive"));
-    expected = await withMember(async (client) => {
+    expected = await withMember(async (client, at) => {
       const { kv, cluster, auth, lease } = client;
       // The archive has membership changes as empty entries, and the WAL will have lost these.
       const { member } = await cluster.memberAdd(["http://127.0.0.1:1"], { isLearner: true });
@@ -366,7 +371,7 @@ describe("a member whose first WAL segment is purged", () => {
       await lease.grant(100_000);
       // Transactions that fail fill the WAL, but not the store.
       const filler = Buffer.alloc(1_000_000);
-      for (let i = 0; i < 66; i++) {
+      for (let i = 0; i <= SMALL_SEGMENT_BYTES / filler.length; i++) {
         await kv.txn({
           compare: [compare.version("none", "=", 1)],
           success: [op.put("x", filler)],
@@ -375,6 +380,7 @@ describe("a member whose first WAL segment is purged", () => {
       await putMany(client, "a", 50);
       await saveSnapshot(client, "good.db");
       await putMany(client, "b", 5);
+      await backedUp(client, at);
       return stateOf(client);
     }, withBackup);
     rmSync(join(inMember("wal"), "0000000000000000-0000000000000000.wal"));
@@ -471,12 +477,13 @@ describe("a member that was restored, with the ids, indexes and terms of the clu
     rmSync(dataDir, { recursive: true, force: true });
     await withMember(
       async (client, at) => {
-        await backedUp(at);
+        await backedUp(client, at);
         await saveSnapshot(client, "origin.db");
         await putMany(client, "old", 10);
         await saveSnapshot(client, "old-within.db");
         await putMany(client, "older", 40);
         await saveSnapshot(client, "old-beyond.db");
+        await backedUp(client, at);
       },
       { flags: { "backup-url": oldUrl } },
     );
