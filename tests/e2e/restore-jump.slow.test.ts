@@ -8,8 +8,11 @@ import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
 import { clusterId as clusterIdOf } from "../../packages/server/src/shared/cluster/ids.ts";
 import { backupMetrics } from "../support/backup.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /** A restore raises the revision beyond what any client has seen, unless its flags say otherwise. */
+
+useSmallSegments();
 
 const BUMP = 1_000_000_000;
 const newPath = () => join(scratchDirectory("bump"), "new");

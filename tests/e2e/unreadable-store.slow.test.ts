@@ -6,11 +6,14 @@ import { Client, compare, op } from "@kvorum/client";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /**
  * A member whose records can't be read any more, in a process that goes on after its fault. An error
  * that nobody catches fails these tests.
  */
+
+useSmallSegments();
 
 const backend = fileURLToPath(new URL("../support/failing-engine.mjs", import.meta.url));
 const KEYS = 50;
