@@ -98,16 +98,17 @@ describe.each(ENGINES)("etcd3 on %s", (engine) => {
   });
 
   test("leases live while they are kept alive and take their keys along", async () => {
-    const lease = client.lease(2);
+    const lease = client.lease(60);
     await lease.put("leased").value("x");
-    expect(Number((await lease.keepaliveOnce()).TTL)).toBe(2);
+    expect(Number((await lease.keepaliveOnce()).TTL)).toBe(60);
     expect(await client.get("leased").string()).toBe("x");
     await lease.revoke();
     expect(await client.get("leased")).toBe(null);
 
-    const short = client.lease(2, { autoKeepAlive: false });
     const watcher = await client.watch().key("expiring").create();
     const expired = new Promise<void>((resolve) => watcher.once("delete", () => resolve()));
+    // The lease must outlast the time between its grant and the put.
+    const short = client.lease(10, { autoKeepAlive: false });
     await short.put("expiring").value("x");
     await expired;
     expect(await client.get("expiring")).toBe(null);

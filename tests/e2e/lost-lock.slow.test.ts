@@ -37,7 +37,7 @@ const FAMILY = `
   trap 'echo cleaned up; exit 0' TERM
   touch command; wait`;
 
-async function startHolder(name: string, { script = FAMILY, ttlSeconds = 6 } = {}) {
+async function startHolder(name: string, { script = FAMILY, ttlSeconds = 60 } = {}) {
   const cwd = scratchDirectory("lost-lock");
   const words = ["--endpoints", node.endpoint, "--dial-timeout=60s", "lock", `--ttl=${ttlSeconds}`];
   const holder = spawn(process.execPath, [CTL, ...words, name, "--", "sh", "-c", script], { cwd });
@@ -72,7 +72,8 @@ test("when its key is deleted", async () => {
 });
 
 test("when the cluster is silent", async () => {
-  const { ended } = await startHolder("silent");
+  // This is the shortest TTL that gives a command the longest time to clean up.
+  const { ended } = await startHolder("silent", { ttlSeconds: 12 });
   node.process.kill("SIGSTOP");
   onTestFinished(() => void node.process.kill("SIGCONT"));
   expect(await ended).toEqual(LOST);
@@ -86,7 +87,7 @@ test("when kvorumctl is killed", async () => {
 
 test("a command that has succeeded without its lock is a failure", async () => {
   const script = `${work("command")}; touch done`;
-  const { ended, holder, finish, has, own } = await startHolder("late", { script, ttlSeconds: 60 });
+  const { ended, holder, finish, has, own } = await startHolder("late", { script });
   holder.kill("SIGSTOP");
   await client.kv.delete(own.key);
   finish();
