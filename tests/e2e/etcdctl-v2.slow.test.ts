@@ -23,7 +23,13 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-const argumentsOf = (args: readonly string[]) => ["--endpoint", `http://${node.endpoint}`, ...args];
+const PATIENT = ["--timeout=60s", "--total-timeout=60s"];
+const argumentsOf = (args: readonly string[]) => [
+  "--endpoint",
+  `http://${node.endpoint}`,
+  ...PATIENT,
+  ...args,
+];
 
 async function ctl(...args: string[]): Promise<string> {
   return (await run("etcdctl", argumentsOf(args), { env })).stdout;

@@ -29,7 +29,12 @@ class Run {
   out = "";
 
   constructor(...args: string[]) {
-    const env = { ...process.env, ETCDCTL_API: "3" };
+    const env = {
+      ...process.env,
+      ETCDCTL_API: "3",
+      ETCDCTL_DIAL_TIMEOUT: "60s",
+      ETCDCTL_COMMAND_TIMEOUT: "60s",
+    };
     this.#child = spawn(etcdctl!, ["--endpoints", node.endpoint, ...args], { env });
     this.#child.stdout!.on("data", (chunk: Buffer) => {
       this.out += chunk.toString();

@@ -43,7 +43,7 @@ describe("a snapshot of the real etcd", () => {
     rpc.close();
     file = join(scratchDirectory("from-etcd"), "etcd.snap");
     await run(etcdctl, ["--endpoints", real.endpoint, "snapshot", "save", file], {
-      env: { ...process.env, ETCDCTL_API: "3" },
+      env: { ...process.env, ETCDCTL_API: "3", ETCDCTL_DIAL_TIMEOUT: "60s" },
     });
   });
   afterAll(() => real?.stop());

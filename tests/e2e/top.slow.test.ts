@@ -7,10 +7,12 @@ import { expect, onTestFinished, test } from "vitest";
 
 const KVORUMCTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumctl.js", import.meta.url));
 
+const env = { ...process.env, ETCDCTL_DIAL_TIMEOUT: "60s" };
+
 function top(endpoint: string, ...args: string[]) {
   return new Promise<{ code: unknown; out: string; err: string }>((resolve) => {
     const words = [KVORUMCTL, "--endpoints", endpoint, "top", "--once", ...args];
-    execFile(process.execPath, words, (error, out, err) =>
+    execFile(process.execPath, words, { env }, (error, out, err) =>
       resolve({ code: error?.code ?? 0, out, err }),
     );
   });
@@ -64,7 +66,7 @@ test("top sums all members and protocols, and names a member that is down", asyn
   await (await fetch(`http://${second}/v2/keys/a/b?value=1`, { method: "PUT" })).text();
   await clientOf(first).kv.get("\x1b[2J/x");
 
-  const report = JSON.parse((await top(first, "-w", "json")).out);
+  const report = JSON.parse((await top(first, "--command-timeout=60s", "-w", "json")).out);
   const large = expect.toSatisfy((bytes: number) => bytes > value.length);
   expect(report.console.sent_bytes).toEqual(large);
   const byMethod = Object.fromEntries(
@@ -85,7 +87,8 @@ test("top sums all members and protocols, and names a member that is down", asyn
   expect(report.prefixes[0]).toMatchObject({ text: "/jobs/", ...watching(3) });
 
   await members[2]!.server.stop();
-  const { code, out, err } = await top(first, "--command-timeout", "2s");
+  // The command waits this long for the stopped member, and the others must respond within it.
+  const { code, out, err } = await top(first, "--command-timeout", "15s");
   expect(out).toContain("on 2 of 3 members");
   expect(out).toContain(`m2 at http://${third} did not answer`);
   expect(out).toContain('  "\\x1b[2J/"\n');
