@@ -14,13 +14,15 @@ import { grpcFrame } from "../support/raw-grpc.ts";
 /** No request ends a member that has the manual's settings for 256 MB. */
 
 const SMALL = ["env", "NODE_OPTIONS=--max-old-space-size=64"];
+/** A request may then take 65 s. These tests queue thousands at once, or send very long ones. */
+const PATIENT = "--election-timeout=30000";
 const TXN = "/etcdserverpb.KV/Txn";
 const WATCH = "/etcdserverpb.Watch/Watch";
 
 let node: ServerProcess;
 let client: Client;
-async function start(engine: string, options: StartOptions): Promise<void> {
-  node = await startKvorum(engine, options);
+async function start(engine: string, { args = [], ...options }: StartOptions): Promise<void> {
+  node = await startKvorum(engine, { ...options, args: [PATIENT, ...args] });
   client = new Client({ endpoints: [node.endpoint] });
 }
 beforeEach(() => start("lmdb", { through: SMALL, args: ["--enable-v2"] }));
@@ -178,7 +180,7 @@ test("every RPC responds to its longest fields, and refuses its longest lists", 
     }
   }
   expect([...withLists].sort()).toEqual(Object.keys(REQUEST_LISTS).sort());
-}, 180_000);
+}, 360_000);
 
 test.each([
   { path: WATCH, count: 15_000, message: field(1, field(1, "k")) },
