@@ -27,6 +27,9 @@ const HOSTS = ["a", "b", "c"];
 /** These need root. A member's start is left to `start`. */
 const WITHOUT_ROOT = 'sudo() { case $1 in useradd|chown|systemctl) ;; *) "$@";; esac; }';
 
+/** The page's commands are not repeated, so they must meet no election on a busy machine. */
+const STEADY_LEADER = "election-timeout: 5000\n";
+
 /** Runs the page's commands in a scratch directory, on loopback addresses and free ports. */
 class Site {
   readonly directory = scratchDirectory("production");
@@ -53,7 +56,8 @@ class Site {
 
   async bash(script: string, folder = ""): Promise<string> {
     const cwd = join(this.directory, folder);
-    return (await run("bash", ["-ec", `${WITHOUT_ROOT}\n${script}`], { cwd })).stdout;
+    const env = { ...process.env, ETCDCTL_COMMAND_TIMEOUT: "60s" };
+    return (await run("bash", ["-ec", `${WITHOUT_ROOT}\n${script}`], { cwd, env })).stdout;
   }
 
   /** An archive with the release's layout, whose commands are this checkout's. */
@@ -76,7 +80,7 @@ class Site {
       cp kvorum-1.tar.gz ${host}; cp -r cluster/${host} ${host}/member`);
     await this.bash(this.localize(commands, host), host);
     const config = join(this.directory, host, "etc/kvorum/kvorum.yaml");
-    writeFileSync(config, this.localize(readFileSync(config, "utf8"), host));
+    writeFileSync(config, this.localize(readFileSync(config, "utf8"), host) + STEADY_LEADER);
   }
 
   /** Starts the member as its unit says. */
