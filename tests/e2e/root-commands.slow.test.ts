@@ -6,14 +6,18 @@ import { fileURLToPath } from "node:url";
 import { owned, scratchDirectory } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
+import { backupMetrics } from "../support/backup.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import { utl } from "../support/etcd-adoption.ts";
 import { onceEach } from "../support/once-each.ts";
 import { testUnless } from "../support/skip.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 import { takenInTurn } from "../support/turns.ts";
 
 /** Root runs kvorumutl on the directory of a member that has its own user. */
+
+useSmallSegments();
 
 const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const KVORUMUTL = pathOf("../../packages/ctl/bin/kvorumutl.js");
@@ -283,8 +287,8 @@ test("so does the restore of a backup, also in a directory below one of root's",
   const url = `file://${archive}`;
   const dataDir = scratchDirectory("member");
   await using server = await startEmbedded({ dataDir, flags: { "backup-url": url } });
-  const verify = () => spawnSync(KVORUMUTL, ["backup", "verify", url]).status;
-  await expect.poll(verify).toBe(0);
+  const archived = async () => (await backupMetrics(server.endpoints[0]!)).revision;
+  await expect.poll(archived).toBeGreaterThan(0);
   await server.stop();
   for (const path of below(archive)) fs.chownSync(path, USER.uid, USER.gid);
   const { home } = userDirectory();
