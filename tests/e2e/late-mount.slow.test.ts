@@ -56,12 +56,12 @@ test.each(cases)(
     const faults: unknown[] = [];
     const second = await startIn(empty, backend, faults);
     const client = second.client;
-    const put = () => client.kv.put("new", randomBytes(1_000_000), { timeoutMs: 2_000 });
-    await put();
+    await client.kv.put("new", randomBytes(1_000_000));
     symlinkSync(join(real, path), `${mountPoint}.next`);
     renameSync(`${mountPoint}.next`, mountPoint);
 
     // Each of these opens, renames or removes files by their paths. They fail with the member.
+    const put = () => client.kv.put("new", randomBytes(1_000_000), { timeoutMs: 2_000 });
     const work = async () => {
       await Promise.allSettled([put(), client.maintenance.defragment({ timeoutMs: 2_000 })]);
       for (let count = 0; count < 80 && faults.length === 0; count++) await put().catch(() => {});
