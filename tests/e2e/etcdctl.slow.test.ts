@@ -24,7 +24,12 @@ const etcd = findEtcd();
 const needsEtcd = testUnless(
   etcdctl === undefined || etcd === undefined ? "no etcd and etcdctl on PATH" : undefined,
 );
-const env = { ...process.env, ETCDCTL_API: "3" };
+const env = {
+  ...process.env,
+  ETCDCTL_API: "3",
+  ETCDCTL_DIAL_TIMEOUT: "60s",
+  ETCDCTL_COMMAND_TIMEOUT: "60s",
+};
 
 describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engine) => {
   let node: ServerProcess;
@@ -87,7 +92,7 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engi
         text += part;
       });
       child.once("error", reject);
-      child.once("exit", () => resolve(text));
+      child.once("close", () => resolve(text));
       child.stdin.end(input);
     });
     expect(output).toBe("SUCCESS\n\nOK\n\nt\n2\n");

@@ -17,6 +17,8 @@ const bin = (path: string) => fileURLToPath(new URL(`../../packages/${path}.js`,
 const directory = scratchDirectory("stand-in");
 const at = (name: string) => join(directory, name);
 const ETCD = at("etcd");
+const ctl = (endpoint: string, words: readonly string[]) =>
+  run(kvorumctl, [`--endpoints=${endpoint}`, "--command-timeout=60s", ...words]);
 
 /** Snapshots after each stage of a scenario that ends with no live key. */
 const STAGES = {
@@ -43,7 +45,7 @@ beforeAll(async () => {
         ["snapshot", "save", snapshot(stage)],
       ];
       for (const words of lines) {
-        expect((await run(kvorumctl, [`--endpoints=${server.endpoint}`, ...words])).code).toBe(0);
+        expect((await ctl(server.endpoint, words)).code).toBe(0);
       }
     }
     if (process.platform !== "linux") return;
@@ -147,7 +149,7 @@ describe("kvorumctl as etcdctl 3.5", () => {
     expect(String(restored.stderr)).toMatch(/^Deprecated: .*restored snapshot/s);
     const server = await startEtcd(ETCD, { dataDir: at("restored") });
     onTestFinished(() => server.stop());
-    const read = await run(kvorumctl, [`--endpoints=${server.endpoint}`, "get", "a"]);
+    const read = await ctl(server.endpoint, ["get", "a"]);
     expect(read.out).toBe("a\n2\n");
   });
 });
