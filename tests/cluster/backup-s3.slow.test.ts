@@ -64,6 +64,8 @@ testUnless(whyNoS3())("a destroyed cluster is restored from S3", { timeout: 600_
 });
 
 const KEYS = 200;
+/** All at once, the last puts may wait for longer than a request's time-out. */
+const PUTS_AT_ONCE = 20;
 const CLOSELY = { timeout: 120_000, interval: 5 };
 
 /** A line of the founder's log, and the longest time from it to the kill. */
@@ -90,7 +92,10 @@ async function restoreDespiteKills(flags: readonly string[]): Promise<void> {
   await enableAuth(founder.rpc);
   const call = await asRoot(founder.rpc);
   const values = Array.from({ length: KEYS }, () => randomBytes(50_000));
-  await Promise.all(values.map((value, i) => call(kv.put, put({ key: keyOf(i), value }))));
+  const puts = values.map((value, i) => put({ key: keyOf(i), value }));
+  while (puts.length > 0) {
+    await Promise.all(puts.splice(0, PUTS_AT_ONCE).map((request) => call(kv.put, request)));
+  }
   await archived(cluster, KEYS + 1);
 
   await cluster.stopProcesses("SIGKILL");
