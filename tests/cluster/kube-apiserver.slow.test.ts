@@ -14,6 +14,8 @@ const test = testUnless(
 const MAPS = "/api/v1/namespaces/kube-public/configmaps";
 const KEYS = "/registry/configmaps/kube-public/";
 const WITHIN_MS = 60_000;
+const READ_FROM_CACHE =
+  /^apiserver_watch_cache_consistent_read_total\{fallback="false".*"configmaps",success="true"/m;
 
 /** Each object as "name@revision". */
 function namesOf(list: string): string[] {
@@ -60,12 +62,13 @@ test("Kubernetes' API server keeps in step through compactions and kills", async
   const { kvs } = await leader.rpc.call(kv.range, range(all));
   const stored = kvs.map(({ key, modRevision }) => `${key.subarray(KEYS.length)}@${modRevision}`);
   expect(stored).toEqual(expect.arrayContaining(created));
-  // From its cache, once a watch has told it of the store's progress.
-  const listed = await eventually("a list", WITHIN_MS, () => api.ask("GET", MAPS));
+  // It lists from its cache once a watch has told it of the store's progress. While that watch is
+  // still reconnecting, it lists from the store.
+  const listed = await eventually("a list from the cache", WITHIN_MS, async () => {
+    const list = await api.ask("GET", MAPS);
+    return READ_FROM_CACHE.test(await api.ask("GET", "/metrics")) ? list : undefined;
+  });
   expect(namesOf(listed)).toEqual(stored.sort());
-  expect(await api.ask("GET", "/metrics")).toMatch(
-    /^apiserver_watch_cache_consistent_read_total\{fallback="false".*"configmaps",success="true"/m,
-  );
   const first = range({ ...all, revision: 1 });
   const refusal = () => leader.rpc.call(kv.range, first).then(() => "", String);
   await expect.poll(refusal).toContain("has been compacted");
