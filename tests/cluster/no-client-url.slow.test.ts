@@ -1,7 +1,10 @@
 import { expect, test } from "vitest";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
+import { useSmallSegments } from "../support/small-segments.ts";
 
 /** A member without a client URL has run like any other, and must not vote again once emptied. */
+
+useSmallSegments();
 
 async function threeThatHaveRun() {
   const cluster = await EmbeddedCluster.reserve(3);
