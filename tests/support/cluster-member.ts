@@ -1,8 +1,7 @@
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import type { TestProcess } from "@kvorum/base/testing";
-import { startLogged } from "./logged-process.ts";
+import { startProcess, type TestProcess } from "@kvorum/base/testing";
 import { NO_REPAIR } from "./no-repair.ts";
 import { serverEnv } from "./processes.ts";
 import { Rpc } from "./rpc.ts";
@@ -92,7 +91,7 @@ export class ClusterMember {
     const { program } = this.spec;
     const [command, ...first] =
       program.kind === "kvorum" ? (program.command?.() ?? [KVORUM]) : [program.path];
-    this.#started = startLogged(command!, [...first, ...this.#args()], serverEnv());
+    this.#started = startProcess(command!, [...first, ...this.#args()], serverEnv());
   }
 
   signal(signal: NodeJS.Signals): void {

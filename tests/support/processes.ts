@@ -3,9 +3,8 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, startProcess } from "@kvorum/base/testing";
 import { lastingPort } from "./cluster-ports.ts";
-import { startLogged } from "./logged-process.ts";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
 
@@ -102,7 +101,7 @@ export async function launchServer(path: string, options: StartOptions): Promise
   const dataDir = options.dataDir ?? join(scratchDirectory("node"), "data");
   const url = `http://127.0.0.1:${port}`;
   const [program, ...first] = [...(options.through ?? []), path];
-  const { child, exited, log, stop } = startLogged(
+  const { child, exited, log, stop } = startProcess(
     program!,
     [
       ...first,

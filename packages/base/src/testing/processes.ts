@@ -1,5 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { closeSync, openSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { scratchDirectory } from "./scratch.ts";
 
 const LOG_CHARACTERS_MAX = 400_000;
 
@@ -15,22 +18,41 @@ export interface TestProcess {
   readonly stop: (signal?: NodeJS.Signals) => Promise<void>;
 }
 
-/** Starts a server, such as a member or etcd. It is killed if it outlasts the test file. */
+/**
+ * Starts a server, such as a member or etcd. It is killed if it outlasts the test file. Its stderr is
+ * a file, so the log has every line that was written before a response or the exit. Through a pipe a
+ * line may come later than these, and a member drops lines while the test is too busy to read them.
+ */
 export function startProcess(
   command: string,
   args: readonly string[],
   env: NodeJS.ProcessEnv = process.env,
 ): TestProcess {
-  const child = owned(spawn(command, args, { stdio: ["ignore", "ignore", "pipe"], env }));
-  let log = "";
-  child.stderr?.setEncoding("utf8").on("data", (text: string) => {
-    log = (log + text).slice(-LOG_CHARACTERS_MAX);
-  });
-  const { promise: exited, resolve } = Promise.withResolvers<number | null>();
-  child.once("exit", resolve).once("error", (error) => {
-    log += String(error);
-    resolve(1);
-  });
+  const file = join(scratchDirectory("log"), "stderr");
+  const writer = openSync(file, "a");
+  const child = owned(spawn(command, args, { stdio: ["ignore", "ignore", writer], env }));
+  closeSync(writer);
+  let reader: number | undefined = openSync(file, "r");
+  let text = "";
+  const log = () => {
+    // Each read goes on where the last one has ended.
+    if (reader !== undefined)
+      text = (text + readFileSync(reader, "utf8")).slice(-LOG_CHARACTERS_MAX);
+    return text;
+  };
+  const exited = once(child, "exit")
+    .then(
+      ([code]) => code as number | null,
+      (error: unknown) => {
+        text += String(error);
+        return 1;
+      },
+    )
+    .finally(() => {
+      log();
+      closeSync(reader!);
+      reader = undefined;
+    });
   const stop = async (signal: NodeJS.Signals = "SIGTERM") => {
     if (running.has(child)) {
       child.kill(signal);
@@ -39,7 +61,7 @@ export function startProcess(
     }
     await exited;
   };
-  return { child, exited, log: () => log, stop };
+  return { child, exited, log, stop };
 }
 
 /** Registers a child that a test has spawned itself, so that it doesn't outlast the test file. */
