@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { reservePort } from "@kvorum/base/testing";
 import type { EmbeddedServer, EmbedOptions } from "@kvorum/server";
 import { expect, test } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import {
   fileOf,
   type Issued,
@@ -11,7 +12,6 @@ import {
 } from "../../packages/server/src/shared/tls/testing/issue.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { ctlAt } from "../support/on-call.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 const WAIT = "--wait=90s";
 const QUICK = { "strict-reconfig-check": false };

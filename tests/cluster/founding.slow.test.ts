@@ -6,11 +6,11 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { backupLimits } from "../../packages/backup/src/limits.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { archiveWatchLimits } from "../../packages/server/src/operations/backup/limits.ts";
 import { joinTiming } from "../../packages/server/src/replication/membership/join/waiting.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /**
  * Empty members beside a real backup and real directories. tests/sim/cluster-founding.slow.test.ts

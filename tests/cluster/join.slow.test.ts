@@ -4,6 +4,7 @@ import { etcdserverpb } from "@kvorum/api";
 import { scratchDirectory } from "@kvorum/base/testing";
 import type { EmbeddedServer } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { makeCertificates, whyNoCertificates } from "../support/cluster-certificates.ts";
 import { makeLeader } from "../support/cluster-leader.ts";
@@ -11,7 +12,6 @@ import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, maintenance, put } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /** --join over real connections. tests/sim/cluster-join.slow.test.ts has the kills and partitions. */
 

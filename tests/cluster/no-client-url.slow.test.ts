@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /** A member without a client URL has run like any other, and must not vote again once emptied. */
 

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, STEADY_LEADER, TestCluster } from "../support/cluster.ts";
+import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { deleteRange, kv, lease, lock, maintenance, put, range } from "../support/rpc.ts";
 
@@ -31,7 +32,7 @@ test(
   async () => {
     const cluster = await TestCluster.start({
       programs: [kvorumOn("lmdb"), kvorumOn("lmdb"), kvorumOn("lmdb")],
-      args: STEADY_LEADER,
+      args: [STEADY_LEADER],
     });
     try {
       const leader = await cluster.leader();

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
-import { idOf, kvorumOn, STEADY_LEADER, settled, TestCluster } from "../support/cluster.ts";
+import { idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { cluster as clusterService, kv, put, range } from "../support/rpc.ts";
 
@@ -10,7 +11,7 @@ const KEY = Buffer.from("k");
 let cluster: TestCluster;
 
 beforeEach(async () => {
-  const args = ["--strict-reconfig-check=false", ...STEADY_LEADER];
+  const args = ["--strict-reconfig-check=false", STEADY_LEADER];
   cluster = await TestCluster.start({ programs: Array(3).fill(kvorumOn("lmdb")), args });
 });
 afterEach(() => cluster.stop("SIGKILL"));

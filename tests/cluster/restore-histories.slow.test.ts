@@ -6,12 +6,12 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { kvorumOn, settled, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { ADOPT, etcdOf } from "../support/etcd-adoption.ts";
 import { ctlAt } from "../support/on-call.ts";
 import { kv, put, range } from "../support/rpc.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /** Real members that meet data of another history, or write other data than their peers. */
 

@@ -1,7 +1,8 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { idOf, STEADY_LEADER, settled, TestCluster } from "../support/cluster.ts";
+import { idOf, settled, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import type { ClusterMember } from "../support/cluster-member.ts";
 import { OVERFLOW_MEGABYTES, STALLING } from "../support/cluster-stalling.ts";
 import { kv, lease, maintenance, put, range } from "../support/rpc.ts";
@@ -32,7 +33,7 @@ async function followersByConnection(cluster: TestCluster) {
 async function startWithPatientFollowers(): Promise<TestCluster> {
   const cluster = await TestCluster.create({ programs: Array(3).fill(STALLING) });
   onTestFinished(() => cluster.stop("SIGKILL"));
-  const args = [...STEADY_LEADER, "--initial-election-tick-advance=false"];
+  const args = [STEADY_LEADER, "--initial-election-tick-advance=false"];
   for (const { spec } of cluster.members.slice(1)) Object.assign(spec, { args });
   await cluster.launchAll();
   return cluster;
@@ -87,7 +88,7 @@ test.each(["goes on", "is killed"])(
   async (fate) => {
     const cluster = await TestCluster.start({
       programs: Array(3).fill(STALLING),
-      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", ...STEADY_LEADER],
+      args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", STEADY_LEADER],
     });
     try {
       const slow = await cluster.follower();
@@ -159,7 +160,7 @@ test("a leader that stops hands over to the member that has applied most", async
   // A voter that was silent for half an election time-out is passed over.
   const cluster = await TestCluster.start({
     programs: Array(3).fill(STALLING),
-    args: STEADY_LEADER,
+    args: [STEADY_LEADER],
   });
   try {
     const leader = await cluster.leader();

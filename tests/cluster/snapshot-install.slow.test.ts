@@ -1,19 +1,13 @@
 import { scaled, testSeed } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { serverLimits } from "../../packages/server/src/shared/limits.ts";
-import {
-  eventually,
-  idOf,
-  kvorumOn,
-  STEADY_LEADER,
-  settled,
-  TestCluster,
-} from "../support/cluster.ts";
+import { eventually, idOf, kvorumOn, settled, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { PeerNetwork } from "../support/cluster-network.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 import { runInstallRounds } from "../support/install-rounds.ts";
 import { cluster as clusterApi, deleteRange, kv, put, range } from "../support/rpc.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 import { takenInTurn } from "../support/turns.ts";
 
 /**
@@ -101,7 +95,7 @@ test("a leader keeps its log for a follower that is connected and behind", async
   const network = new PeerNetwork();
   const cluster = await TestCluster.start({
     programs: Array(3).fill(kvorumOn("lmdb")),
-    args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", ...STEADY_LEADER],
+    args: ["--snapshot-count", "20", "--snapshot-catchup-entries", "1", STEADY_LEADER],
     network,
   });
   try {

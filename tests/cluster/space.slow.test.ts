@@ -2,7 +2,8 @@ import { randomBytes } from "node:crypto";
 import { fileURLToPath } from "node:url";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
-import { eventually, kvorumOn, STEADY_LEADER, TestCluster } from "../support/cluster.ts";
+import { eventually, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import type { Program } from "../support/cluster-member.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
@@ -71,7 +72,7 @@ async function expectCompaction(client: Client): Promise<void> {
 test("a follower compacts for a member with a smaller quota and without the mode", async () => {
   const { cluster, client } = await start(
     // If it stepped down, the follower would ignore its campaign for half a minute.
-    [kvorumOn("lmdb"), SMALL, ...STEADY_LEADER],
+    [kvorumOn("lmdb"), SMALL, STEADY_LEADER],
     [
       kvorumOn("leveldb"),
       SPACE,

@@ -1,6 +1,7 @@
 import { request } from "node:http";
 import { expect, test } from "vitest";
-import { eventually, idOf, kvorumOn, STEADY_LEADER, TestCluster } from "../support/cluster.ts";
+import { eventually, idOf, kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { PeerNetwork } from "../support/cluster-network.ts";
 import { kv, range } from "../support/rpc.ts";
 import { askV2, type V2Response } from "../support/v2-client.ts";
@@ -123,7 +124,7 @@ test(
         "20",
         "--snapshot-catchup-entries",
         "1",
-        ...STEADY_LEADER,
+        STEADY_LEADER,
       ],
       network,
     });

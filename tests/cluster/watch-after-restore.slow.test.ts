@@ -9,13 +9,13 @@ import { Client } from "@kvorum/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import type { ClusterMember, Program } from "../support/cluster-member.ts";
 import { ctlAt } from "../support/on-call.ts";
 import { findEtcd } from "../support/processes.ts";
 import { kv, put } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 import { Relay } from "../ui/relay.ts";
 
 /** A watch resumes in its own history, whatever member it finds, and in no other. */

@@ -5,6 +5,7 @@ import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
 import { type Client, op } from "@kvorum/client";
 import { revisionKeyMain, revisionKeySub } from "@kvorum/mvcc";
 import { afterAll, describe, expect, test } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { diskEngines } from "../support/engines.ts";
 import { etcdOf } from "../support/etcd-adoption.ts";
 import { findRestorer } from "../support/processes.ts";
@@ -16,7 +17,6 @@ import {
   revisionId,
 } from "../support/random-damage.ts";
 import { type RestoreOptions, SoleMember, valuesOf } from "../support/salvage.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 import { rollBackStore, storeOf } from "../support/store-damage.ts";
 import { takenInTurn } from "../support/turns.ts";
 

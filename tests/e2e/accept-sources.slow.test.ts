@@ -7,6 +7,7 @@ import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { Client } from "@kvorum/client";
 import { expect, test } from "vitest";
 import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.ts";
 import { watched } from "../../packages/server/src/operations/convert/testing/watched.ts";
 import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.ts";
@@ -15,7 +16,6 @@ import { etcdOf } from "../support/etcd-adoption.ts";
 import { onceEach } from "../support/once-each.ts";
 import { findRestorer } from "../support/processes.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 import { deleteStore, flipValue, storeOf } from "../support/store-damage.ts";
 
 /** Which sources a repair and a salvage believe, and which store they take for the newest. */

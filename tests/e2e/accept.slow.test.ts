@@ -14,12 +14,12 @@ import { utf8 } from "@kvorum/base";
 import { type Client, compare, op } from "@kvorum/client";
 import { encodeRevisionKey } from "@kvorum/mvcc";
 import { beforeAll, describe, expect, test } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { eventually } from "../support/cluster.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
 import { onceEach } from "../support/once-each.ts";
 import { SoleMember, valuesOf } from "../support/salvage.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 import { takenInTurn } from "../support/turns.ts";
 

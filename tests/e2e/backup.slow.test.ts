@@ -20,12 +20,12 @@ import { entriesOf } from "../../packages/backup/src/format/entries.ts";
 import { backupLimits } from "../../packages/backup/src/limits.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
 import { backupJson, backupMetrics, backupVerb, enableAuth, ROOT } from "../support/backup.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
 import { auth, kv, maintenance, put, Rpc } from "../support/rpc.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /** One member with --backup-url, and the verbs of `kvorumutl backup` as an operator meets them. */
 

@@ -10,12 +10,12 @@ import { scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import { onceEach } from "../support/once-each.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /** The engine is a flag, also for a directory that has data. */
 

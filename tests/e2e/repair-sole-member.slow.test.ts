@@ -6,6 +6,7 @@ import { nodeFileSystem } from "@kvorum/base/node";
 import { Client, op } from "@kvorum/client";
 import { beforeAll, describe, expect, test } from "vitest";
 import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { rewriteWal } from "../../packages/server/src/data-dir/wal/rewrite-wal.ts";
 import { MemberWal } from "../../packages/server/src/operations/repair/member-wal.ts";
 import { launchKvorum, startKvorum } from "../support/processes.ts";
@@ -14,6 +15,8 @@ import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store
 import { takenInTurn } from "../support/turns.ts";
 
 /** Each kind of damage on a sole member with a purged WAL, and an operator who does as advised. */
+
+useSmallSegments();
 
 const KEYS = 600;
 const PER_REVISION = 10;

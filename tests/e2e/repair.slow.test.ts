@@ -16,6 +16,10 @@ import { Client, compare, op } from "@kvorum/client";
 import { beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import {
+  SMALL_SEGMENT_BYTES,
+  useSmallSegments,
+} from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/src/embed.ts";
 import { repairLimits } from "../../packages/server/src/operations/repair/limits.ts";
 import { backupMetrics } from "../support/backup.ts";
@@ -23,7 +27,6 @@ import { eventually } from "../support/cluster.ts";
 import { lastingPort } from "../support/cluster-ports.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
-import { SMALL_SEGMENT_BYTES, useSmallSegments } from "../support/small-segments.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
 
 /** The repair of a sole member: by its start, and by `kvorumutl repair`. */

@@ -5,10 +5,10 @@ import { expect, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
 import { kvorumutl } from "../../packages/ctl/src/utl/kvorumutl-tool.ts";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { startEmbedded } from "../../packages/server/src/embed.ts";
 import { clusterId as clusterIdOf } from "../../packages/server/src/shared/cluster/ids.ts";
 import { backupMetrics } from "../support/backup.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /** A restore raises the revision beyond what any client has seen, unless its flags say otherwise. */
 

@@ -6,13 +6,13 @@ import { fileURLToPath } from "node:url";
 import { owned, scratchDirectory } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { backupMetrics } from "../support/backup.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import { utl } from "../support/etcd-adoption.ts";
 import { onceEach } from "../support/once-each.ts";
 import { testUnless } from "../support/skip.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 import { takenInTurn } from "../support/turns.ts";
 
 /** Root runs kvorumutl on the directory of a member that has its own user. */

@@ -4,9 +4,9 @@ import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { Client, compare, op } from "@kvorum/client";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
+import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { type EmbeddedServer, startEmbedded } from "../../packages/server/src/embed.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
-import { useSmallSegments } from "../support/small-segments.ts";
 
 /**
  * A member whose records can't be read any more, in a process that goes on after its fault. An error

@@ -32,9 +32,6 @@ export interface MemberStatus {
 
 const AGREE_WITHIN_MS = 90_000;
 
-/** Flags with which a leader stays one although it, or its quorum, is starved for some seconds. */
-export const STEADY_LEADER = ["--election-timeout", "5000"] as const;
-
 export const kvorumOn = (engine: string): Program => ({ kind: "kvorum", engine });
 
 export class TestCluster {

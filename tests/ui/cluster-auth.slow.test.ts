@@ -1,15 +1,10 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { findEtcd } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
-import {
-  base64,
-  type ConsoleCluster,
-  callOf,
-  LONG_ELECTION_TIMEOUT,
-  startRealEtcd,
-} from "./console-clusters.ts";
+import { base64, type ConsoleCluster, callOf, startRealEtcd } from "./console-clusters.ts";
 import { launchBrowser, noBrowser } from "./support.ts";
 
 /** Authentication where one server's verdict is not enough: on three members, and with etcd. */
@@ -58,7 +53,7 @@ async function signIn(page: Page, name: string): Promise<void> {
 }
 
 inBrowser("three members stay healthy while tokens expire and members restart", async () => {
-  const args = ["--bcrypt-cost=4", `--auth-token-ttl=${TOKEN_TTL_SECONDS}`, LONG_ELECTION_TIMEOUT];
+  const args = ["--bcrypt-cost=4", `--auth-token-ttl=${TOKEN_TTL_SECONDS}`, STEADY_LEADER];
   const programs = ["lmdb", "lmdb", "lmdb"].map(kvorumOn);
   const cluster = await TestCluster.start({ programs, args });
   onTestFinished(() => cluster.stop("SIGKILL"));

@@ -1,5 +1,6 @@
 import type { Page } from "playwright-core";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { findEtcd, startEtcd } from "../support/processes.ts";
 import { Relay } from "./relay.ts";
 import { serveConsole } from "./support.ts";
@@ -19,16 +20,13 @@ export interface ConsoleCluster {
 /** Passwords are hashed as quickly as can be. */
 const args = ["--bcrypt-cost", "4"];
 
-/** For a cluster that must keep its leader, even if a busy machine stalls that for some seconds. */
-export const LONG_ELECTION_TIMEOUT = "--election-timeout=10000";
-
 /** One member on each engine, the first of which serves the console. */
 export async function startEngines(
   engines = ["lmdb", "leveldb", "sqlite"],
 ): Promise<ConsoleCluster> {
   const cluster = await TestCluster.start({
     programs: engines.map(kvorumOn),
-    args: [...args, LONG_ELECTION_TIMEOUT],
+    args: [...args, STEADY_LEADER],
   });
   await cluster.leader();
   const url = cluster.at(0).clientUrl;

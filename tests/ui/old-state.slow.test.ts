@@ -2,15 +2,9 @@ import { reservePort } from "@kvorum/base/testing";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
+import { STEADY_LEADER } from "../support/cluster-leader.ts";
 import { testUnless } from "../support/skip.ts";
-import {
-  base64,
-  type ConsoleCluster,
-  LONG_ELECTION_TIMEOUT,
-  put,
-  startEngines,
-  textAt,
-} from "./console-clusters.ts";
+import { base64, type ConsoleCluster, put, startEngines, textAt } from "./console-clusters.ts";
 import { launchBrowser, noBrowser, resetTab } from "./support.ts";
 
 /**
@@ -247,7 +241,7 @@ inBrowser("Live says that a watch has ended for lack of permission", async () =>
 
 inBrowser("the console follows the leader, and warns of a frozen or lone member", async () => {
   // A transfer of the leadership is given up after one election timeout.
-  const args = [LONG_ELECTION_TIMEOUT];
+  const args = [STEADY_LEADER];
   const two = await TestCluster.start({ programs: ["memory", "memory"].map(kvorumOn), args });
   onTestFinished(() => two.stop("SIGKILL"));
   await two.leader();

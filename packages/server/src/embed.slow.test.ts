@@ -6,14 +6,11 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
 import { nodeFileSystem } from "@kvorum/base/node";
 import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
-import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
-import * as limits from "./data-dir/limits.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { useSmallSegments } from "./data-dir/testing/small-segments.ts";
 import { startEmbedded } from "./embed.ts";
 
-// Each start reads the last segment to its end.
-beforeAll(() => {
-  vi.spyOn(limits, "SEGMENT_BYTES", "get").mockReturnValue(2_000_000 as never);
-});
+useSmallSegments();
 
 function scratch(): string {
   const directory = scratchDirectory("embed");

@@ -1,5 +1,5 @@
 import { beforeAll, vi } from "vitest";
-import * as limits from "../../packages/server/src/data-dir/limits.ts";
+import * as limits from "../limits.ts";
 
 export const SMALL_SEGMENT_BYTES = 2_000_000;
 
