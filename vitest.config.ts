@@ -51,7 +51,10 @@ export default defineConfig({
     isolate: false,
     // More than the two cores of CI: tests wait for disks and elections, most of all the slow ones.
     maxWorkers: tier === "full" ? 4 : 3,
+    // The buffers of each embedded member would otherwise start a full collection of all loaded code.
+    execArgv: ["--initial-old-space-size=512"],
     setupFiles: [
+      "tests/support/reset-heap-flags.ts",
       "tests/support/record-cost.ts",
       "tests/support/require-assertions.ts",
       "tests/support/end-children.ts",
