@@ -30,13 +30,17 @@ async function start(engine: string, dataDir?: string): Promise<ServerProcess> {
   return node;
 }
 
-/** The lines of a log as objects. Every line of it is one. */
+/**
+ * The lines of a log as objects. Every line of it is one. On a busy machine a member also counts the
+ * warnings of slow requests that it has left out, even after its last line; those counts are dropped.
+ */
 function lines(node: ServerProcess): Record<string, unknown>[] {
   return node
     .log()
     .trim()
     .split("\n")
-    .map((line) => JSON.parse(line));
+    .map((line) => JSON.parse(line))
+    .filter((line) => !/took too long|request stats/.test(line["repeated message"] ?? ""));
 }
 
 const messages = (node: ServerProcess) => lines(node).map(({ msg }) => msg);
