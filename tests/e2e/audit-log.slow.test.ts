@@ -88,7 +88,8 @@ test("v2 changes that come at once each get a line with their client", async () 
 test("an expired lease names its keys", async () => {
   const { clientAs, lines } = await start({ "heartbeat-interval": 10, "election-timeout": 100 });
   const { kv, lease } = clientAs();
-  await lease.grant(1, { id: 255n });
+  // The put must come within the TTL, also on a starved machine.
+  await lease.grant(5, { id: 255n });
   await kv.put("session", "", { lease: 255n });
   const expiry = { method: "Lease/Expire", result: "ok", lease: "00000000000000ff", revision: 3 };
   const keys = [{ op: "delete", key: "session" }];
