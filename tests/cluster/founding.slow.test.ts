@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Archive, findNewest, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
@@ -31,7 +31,9 @@ function newBackup() {
   const { stopTimeoutMs } = backupLimits;
   Object.assign(backupLimits, { stopTimeoutMs: DEADLINE_MS });
   onTestFinished(() => void Object.assign(backupLimits, { stopTimeoutMs }));
-  const directory = scratchDirectory("archive");
+  // A test also puts files beside it.
+  const directory = join(scratchDirectory("backup"), "archive");
+  mkdirSync(directory);
   return { directory, flags: { ...QUICK, "backup-url": `file://${directory}` } };
 }
 
