@@ -9,6 +9,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import type { Host } from "./servers/host.ts";
 import { signalGroup, spawnGroup, suspendGroup } from "./servers/process-group.ts";
 import { inTurns } from "./turns.ts";
+import { hasRunningThread } from "./usage/process-usage.ts";
 
 /** A host whose process does background work all the time: it appends to a file. */
 function busyHost(): Host & { workDone(): number } {
@@ -25,6 +26,16 @@ function busyHost(): Host & { workDone(): number } {
     resume: () => signalGroup(child, "SIGCONT"),
   };
   return { ...({ members: [member] } as unknown as Host), workDone: () => statSync(file).size };
+}
+
+/** The state of a process in proc_pid_stat(5), or undefined if it is gone. */
+function stateOf(pid: number): string | undefined {
+  try {
+    return /\) (\w)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"))![1];
+  } catch (error) {
+    if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
 }
 
 const isLinux = process.platform === "linux";
@@ -69,6 +80,23 @@ describe.runIf(isLinux)("servers that take turns", () => {
     expect(isFinished).toBe(true);
   });
 
+  it("count as suspended while they wait for a child that is", async ({ skip }) => {
+    const child = spawnGroup("/bin/sh", ["-c", "while :; do sleep 0; done"]);
+    onTestFinished(async () => {
+      signalGroup(child, "SIGKILL");
+      await once(child, "close");
+    });
+    // A shell that starts a program by vfork(2) can't stop until its child has reached exec.
+    for (let round = 0; round < 1_000; round++) {
+      await suspendGroup(child);
+      await expect.poll(() => hasRunningThread(child.pid!), { interval: 1 }).toBe(false);
+      if (stateOf(child.pid!) === "D") return;
+      signalGroup(child, "SIGCONT");
+      await setTimeout(1);
+    }
+    skip("/bin/sh was never stopped in vfork");
+  });
+
   it("end when the bench is killed", async () => {
     const module = new URL("./servers/process-group.ts", import.meta.url).href;
     const script = `
@@ -78,13 +106,9 @@ describe.runIf(isLinux)("servers that take turns", () => {
       console.log(String(child.pid));`;
     const bench = spawn(process.execPath, ["--input-type=module", "-e", script], { cwd: tmpdir() });
     const pid = Number(String(await once(bench.stdout, "data")));
-    const state = (): string | undefined => {
-      const stat = statSync(`/proc/${pid}`, { throwIfNoEntry: false });
-      return stat && /\) (\w)/.exec(readFileSync(`/proc/${pid}/stat`, "utf8"))![1];
-    };
-    expect(state()).toBe("T");
+    expect(stateOf(pid)).toBe("T");
     bench.kill("SIGKILL");
     // A container may have no init that collects zombies.
-    await expect.poll(() => state() ?? "Z").toBe("Z");
+    await expect.poll(() => stateOf(pid) ?? "Z").toBe("Z");
   });
 });

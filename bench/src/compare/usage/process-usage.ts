@@ -73,7 +73,10 @@ export function anonymousBytes(pid: number): number | undefined {
   return kilobytes(readProc(pid, "status"), "RssAnon");
 }
 
-/** Whether a thread of the process is neither stopped nor dead; false except on Linux. */
+/**
+ * Whether a thread of the process is neither stopped nor dead; false except on Linux. A thread in
+ * vfork(2) does not count: it only waits for its child, which the same signal may have stopped.
+ */
 export function hasRunningThread(pid: number): boolean {
   let threads: string[];
   try {
@@ -82,8 +85,12 @@ export function hasRunningThread(pid: number): boolean {
     if (["ENOENT", "ESRCH"].includes((error as NodeJS.ErrnoException).code ?? "")) return false;
     throw error;
   }
-  // The state follows the name, which is in brackets: proc_pid_stat(5).
-  return threads.some((id) => /\) [RSD] [^)]*$/.test(readProc(pid, `task/${id}/stat`)));
+  return threads.some(
+    (id) =>
+      // The state follows the name, which is in brackets: proc_pid_stat(5).
+      /\) [RSD] [^)]*$/.test(readProc(pid, `task/${id}/stat`)) &&
+      readProc(pid, `task/${id}/wchan`) !== "kernel_clone",
+  );
 }
 
 /** Sums the usage of a cluster's members; a value is undefined if any member's is unknown. */
