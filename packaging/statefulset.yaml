@@ -61,7 +61,7 @@ spec:
                 matchLabels: { app.kubernetes.io/name: kvorum }
       containers:
         - name: kvorum
-          image: registry.example.com/kvorum:0.7.0
+          image: registry.example.com/kvorum:0.8.0
           env:
             - name: ETCD_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }

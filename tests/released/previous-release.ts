@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
 /** The release that users upgrade from. It changes when the version in package.json rises. */
-export const PREVIOUS = { commit: "6da7a848e6f45d6b36f587274d5480493b4266f4", version: "0.6.0" };
+export const PREVIOUS = { commit: "b35481b93459447175305a1a0521f2e54df1afcb", version: "0.7.0" };
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
