@@ -1,6 +1,13 @@
 import { etcdserverpb, ProposalField } from "@kvorum/api";
 import { createMemoryEngine } from "@kvorum/backends";
-import { Archive, Archiver, MemoryTarget, restore, verifyArchive } from "@kvorum/backup";
+import {
+  Archive,
+  Archiver,
+  findNewest,
+  MemoryTarget,
+  restore,
+  verifyArchive,
+} from "@kvorum/backup";
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { OfflineStore } from "@kvorum/server/backup";
@@ -8,10 +15,13 @@ import { expect, test } from "vitest";
 import type { MemberParts } from "../../packages/server/src/boot/open-member.ts";
 import { MemberSource } from "../../packages/server/src/operations/backup/member-source.ts";
 import { peersOf } from "../../packages/server/src/operations/backup/node-backup.ts";
+import { stageRestore } from "../../packages/server/src/operations/backup/stage-restore.ts";
 import type { Member } from "../../packages/server/src/process/member/member.ts";
 import { proposeOnce } from "../../packages/server/src/replication/consensus/proposals/propose-once.ts";
+import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
 import { put } from "../support/rpc.ts";
-import { SimulatedMember } from "../support/simulated-member.ts";
+import { SimulatedEngine } from "../support/simulated-engine.ts";
+import { PATHS, SimulatedMember } from "../support/simulated-member.ts";
 
 /** The backlog in a member's WAL, whose segments have 16 KiB here. */
 
@@ -126,4 +136,29 @@ test("beyond its bound the backlog is dropped, writes go on, and a base follows 
     { firstRevision: 1 },
     { firstRevision: 401, lastRevision: 411, timeline: ranges[0]!.timeline },
   ]);
+});
+
+test("a restore takes no disk space beside its store, and replaces one that was staged", async () => {
+  const member = await backedUpMember();
+  await member.write(2);
+  await member.archived();
+  // The records of this engine take none of the file system's space.
+  const fs = new MemoryFileSystem({ capacityBytes: 8_192 });
+  const stores = new SimulatedEngine(createPrng(1));
+  await fs.makeDirectory(PATHS.snapDirectory);
+  const { archive } = reading(member.target);
+  const self = { id: 1n, name: "a", peerUrls: ["http://a"], isLearner: false, clientUrls: [] };
+  const staging = {
+    ...{ fs, archive, clock: nodeClock, logger: recordingLogger(), dataDir: PATHS },
+    engine: stores.engineOf(fs, queueMicrotask),
+    cluster: { id: 2n, self: self.id, members: [self] },
+    signal: new AbortController().signal,
+  };
+  const staged = new Set<unknown>();
+  for (let round = 0; round < 2; round++) {
+    expect(await stageRestore(staging, await findNewest(archive))).toBe(member.revision());
+    const [name] = await fs.list(PATHS.snapDirectory);
+    staged.add((await stores.storeIn(fs, `${PATHS.snapDirectory}/${name}`))!.name);
+  }
+  expect(staged.size).toBe(2);
 });

@@ -33,6 +33,8 @@ export async function beginLog(
   dataDir: DataDir,
 ): Promise<BegunLog | undefined> {
   const { fs, joinUrls, watchBackup, restoresFromBackup } = options;
+  // The disk may have no space for a second restore beside one that was cut off.
+  await abandonRestore({ fs, dataDir });
   const search = async (peerUrls: readonly string[]) => {
     const log = await joinOrFound(options, { dataDir, peerUrls });
     return log && { log, remotes: [] };
@@ -42,7 +44,6 @@ export async function beginLog(
   const members = isNew || restoresFromBackup ? await options.initialCluster() : undefined;
   if (watchBackup && members?.size === 1) return search(members.get(options.name)!);
   if (isNew && restoresFromBackup) throw new Error(RESTORE_NEEDS_JOIN);
-  await abandonRestore({ fs, dataDir });
   const walDir = dataDir.walDirectory;
   if (isNew && members) {
     await checkNotBootstrapped(options, members);

@@ -73,7 +73,7 @@ export const SNAP_FILES = {
   complete: ".received",
   /** Begins the name of any file that is being written. A start removes those, as etcd's does. */
   temporary: "tmp",
-  /** Begins the name of a copy of the store, to which a tool applies the WAL. */
+  /** Begins the name of a temporary store, to which the WAL or a backup's log is applied. */
   replay: "tmp-kvorum-replay-",
 } as const;
 
@@ -88,6 +88,7 @@ export const STORE_SUFFIXES = {
   adoption: ["c0", "c1"],
   repair: ["e0", "e1"],
   salvage: ["e2", "e3"],
+  restore: ["e4", "e5"],
 } as const;
 
 /** The name of a store that was built at `index`. @param suffix hexadecimal digits */

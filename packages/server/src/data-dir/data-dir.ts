@@ -173,7 +173,9 @@ async function prepare(
   const isLost = isRestart
     ? (await fs.stat(engineDirectory)) === undefined
     : (await filesOfStore(fs, engineDirectory)).length === 0;
-  if (isLost) await refuseUnnamedStore(fs, { ...paths, engineDirectory });
+  // A restore that was cut off before it had a WAL has left its store, and begins again.
+  const wasRestoring = !isRestart && (await fs.stat(memberPath(paths, "jumping"))) !== undefined;
+  if (isLost && !wasRestoring) await refuseUnnamedStore(fs, { ...paths, engineDirectory });
   await fs.makeDirectory(paths.snapDirectory);
   await keepEtcdOut(fs, paths);
   // The process may have ended before engine.json was durable under its name, which says what to keep.

@@ -1,8 +1,10 @@
 // Makes a state that was restored from the backup the member's. It is installed like a leader's
 // snapshot, by the start that follows.
 //
-//   snap/tmp-restored --> member/jumping --> snap/<index>.snap.db --> the WAL, in one rename
+//   staged in snap/ --> member/jumping --> moved into place --> the WAL, in one rename
 //
+// The state is the member's store itself, so a restore needs the disk space of one store. For an
+// engine that is not persistent it is a snapshot file, from which each start rebuilds the store.
 // Until the WAL exists the member is empty, and after a kill it looks for its cluster anew.
 import { join } from "node:path";
 import type { FileSystem, MainRevision } from "@kvorum/base";
@@ -17,6 +19,7 @@ import { writeJumpMark } from "../../data-dir/revision-jump.ts";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
 import { writeLog } from "../../data-dir/snapshot/restore-snapshot.ts";
 import { receivedDatabasePath } from "../../data-dir/stores/received-marks.ts";
+import { StagedStore } from "../../data-dir/stores/staged-store.ts";
 
 interface Location {
   readonly fs: FileSystem;
@@ -34,9 +37,9 @@ interface Restored {
 /** The index of the restored state: that of the entry which adds the one member. */
 export const RESTORED_INDEX = 1;
 
-/** Where the state waits, as a snapshot file. Each start removes it. */
+/** Where the state waits, as a store's directory or as a snapshot file. Each start removes it. */
 export function stagedPath({ snapDirectory }: DataDirPaths): string {
-  return join(snapDirectory, `${SNAP_FILES.temporary}-restored`);
+  return join(snapDirectory, `${SNAP_FILES.replay}restored`);
 }
 
 export async function placeRestored(location: Location, restored: Restored): Promise<void> {
@@ -46,25 +49,40 @@ export async function placeRestored(location: Location, restored: Restored): Pro
   for (const name of FILES_OF_HISTORY) await removeIfThere(fs, join(dataDir.memberDirectory, name));
   await writeJumpMark(location, { restoredRevision: revision, restoredAtMs: wallMs });
   if (founderUrls.length > 0) await writeJoinNote(location, { founderUrls });
-  await fs.rename(stagedPath(dataDir), receivedDatabasePath(dataDir, RESTORED_INDEX));
-  await fs.syncDirectory(dataDir.snapDirectory);
+  const staged = stagedPath(dataDir);
+  if ((await fs.stat(staged))?.isDirectory) {
+    const store = restoredStore(location);
+    await fs.rename(staged, store.directory);
+    await store.markComplete();
+  } else {
+    await fs.rename(staged, receivedDatabasePath(dataDir, RESTORED_INDEX));
+    await fs.syncDirectory(dataDir.snapDirectory);
+  }
   await writeLog(location, dataDir, cluster);
 }
 
-/** For a member without a WAL that takes another way: removes what a restore has left. */
+/** Removes what a restore has left. The member must have no WAL. */
 export async function abandonRestore(location: Location): Promise<void> {
   await removeIfThere(location.fs, stagedPath(location.dataDir));
   await removeRestored(location);
 }
 
-async function removeRestored({ fs, dataDir }: Location): Promise<void> {
+function restoredStore(location: Location): StagedStore {
+  return StagedStore.for(location, "restore", RESTORED_INDEX);
+}
+
+async function removeRestored(location: Location): Promise<void> {
+  const { fs, dataDir } = location;
   const mark = memberPath(dataDir, "jumping");
   if ((await fs.stat(mark)) === undefined) return;
   await removeIfThere(fs, receivedDatabasePath(dataDir, RESTORED_INDEX));
+  await restoredStore(location).abandon();
+  // Without the mark, a start would take that store for the member's data.
+  await fs.syncDirectory(dataDir.memberDirectory);
   await fs.remove(mark);
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 
 async function removeIfThere(fs: FileSystem, path: string): Promise<void> {
-  if ((await fs.stat(path)) !== undefined) await fs.remove(path);
+  if ((await fs.stat(path)) !== undefined) await fs.remove(path, { recursive: true });
 }

@@ -1,5 +1,5 @@
 // The one way in which a member gets a new store, be it from its leader, a conversion, an
-// adoption, a repair or a salvage.
+// adoption, a repair, a salvage or a restore at its start.
 //
 //   build --> markComplete (optional) --> commit: engine.json names it
 //     \-------------\------------------> abandon

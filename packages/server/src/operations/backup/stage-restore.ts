@@ -1,9 +1,8 @@
-import { join } from "node:path";
 import { type Archive, type Newest, type OpenReplica, restore } from "@kvorum/backup";
 import { type MainRevision, writeGathered } from "@kvorum/base";
 import { RESTORED_INDEX, stagedPath } from "../../boot/join/place-restored.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
-import { type DataDirPaths, SNAP_FILES } from "../../data-dir/data-dir-paths.ts";
+import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { GrowingFile } from "../../data-dir/snapshot/growing-file.ts";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
 import { foundingPuts } from "../../data-dir/snapshot/restore-snapshot.ts";
@@ -20,14 +19,17 @@ export interface Staging extends Pick<MemberOptions, "fs" | "clock" | "engine" |
 }
 
 /**
- * Restores the end of a timeline as the first state of a new cluster, into the durable file at
- * `stagedPath`. It takes the disk space of two stores.
+ * Restores the end of a timeline as the first state of a new cluster, durably, at `stagedPath`.
+ * It replaces a state that was staged before, and takes the disk space of one store.
  * @returns the state's revision
  * @throws BackupError; errors of the target, the engine and the disk; the signal's reason
  */
 export async function stageRestore(staging: Staging, newest: Newest): Promise<MainRevision> {
   const { fs, clock, engine, logger, archive, dataDir, cluster, signal } = staging;
-  const directory = join(dataDir.snapDirectory, `${SNAP_FILES.replay}restore`);
+  const { persistent } = engine.capabilities;
+  const path = stagedPath(dataDir);
+  const directory = persistent ? path : `${path}-store`;
+  if ((await fs.stat(path)) !== undefined) await fs.remove(path, { recursive: true });
   const openReplica: OpenReplica<OfflineStore> = (manifest, content) =>
     OfflineStore.open({ engine, fs, clock, directory }, manifest, content);
   const { replica } = await restore({
@@ -37,20 +39,26 @@ export async function stageRestore(staging: Staging, newest: Newest): Promise<Ma
     timeline: newest.timeline,
     onWarning: (warning) => logger.warn("the backup has a flaw", { warning }),
   });
+  let keepsFiles = false;
   try {
     const puts = [...foundingPuts(cluster, undefined), parentPut(newest.end, cluster.id)];
     await replica.beginCluster({ index: RESTORED_INDEX, term: FOUNDING_TERM }, puts);
-    const file = new GrowingFile(await createAnew(fs, stagedPath(dataDir)));
-    try {
-      const { chunks } = await replica.snapshot();
-      await writeGathered(file, untilAborted(chunks, signal)).finally(() => chunks.return());
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    if (!persistent) await writeSnapshot(staging, replica);
+    keepsFiles = persistent;
     return replica.revision;
   } finally {
-    await replica.close();
+    await replica.close({ keepsFiles });
+  }
+}
+
+async function writeSnapshot({ fs, dataDir, signal }: Staging, store: OfflineStore): Promise<void> {
+  const file = new GrowingFile(await createAnew(fs, stagedPath(dataDir)));
+  try {
+    const { chunks } = await store.snapshot();
+    await writeGathered(file, untilAborted(chunks, signal)).finally(() => chunks.return());
+    await file.sync();
+  } finally {
+    await file.close();
   }
 }
 
