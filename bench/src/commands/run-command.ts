@@ -5,6 +5,7 @@ import { checkPaths } from "./command-line/output-paths.ts";
 import { compare } from "./compare.ts";
 import { engines } from "./engines.ts";
 import { page } from "./page.ts";
+import { pauses } from "./pauses.ts";
 import { readme } from "./readme.ts";
 import { replay } from "./replay.ts";
 
@@ -13,6 +14,7 @@ const COMMANDS: Readonly<Record<Verb, (line: CommandLine) => Promise<number>>> =
   advise,
   replay,
   engines,
+  pauses,
   page,
   readme,
 };

@@ -4,6 +4,7 @@ import type { Kind } from "./kind.ts";
 import { ADVISE } from "./kinds/advise.ts";
 import { COMPARE } from "./kinds/compare.ts";
 import { ENGINES } from "./kinds/engines.ts";
+import { PAUSES } from "./kinds/pauses.ts";
 import { REPLAY } from "./kinds/replay.ts";
 
 /** Every kind of report, by the name that saved reports have. */
@@ -14,6 +15,7 @@ const KINDS = {
   advise: ADVISE,
   replay: REPLAY,
   engines: ENGINES,
+  pauses: PAUSES,
 };
 
 export type ReportKind = keyof typeof KINDS;

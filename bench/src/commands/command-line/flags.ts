@@ -8,7 +8,15 @@ import { MIXABLE } from "../../workloads/kv/mix.ts";
  * table to commander.
  */
 
-export const VERBS = ["compare", "page", "readme", "advise", "replay", "engines"] as const;
+export const VERBS = [
+  "compare",
+  "page",
+  "readme",
+  "advise",
+  "replay",
+  "engines",
+  "pauses",
+] as const;
 export type Verb = (typeof VERBS)[number];
 
 /** Flags that give a command other defaults. */
@@ -48,10 +56,11 @@ const NO_ENDPOINT: Mode = {
 };
 
 const REPORTING = ["compare", "advise", "replay", "engines"] as const;
+const MEASURING = [...REPORTING, "pauses"] as const;
 const LOADING = ["compare", "advise"] as const;
 
 const STARTED = { verbs: ["compare"], ignored: [ENDPOINT] } as const;
-const CONTENDING = { ...STARTED, verbs: ["compare", "advise", "replay"] } as const;
+const CONTENDING = { ...STARTED, verbs: ["compare", "advise", "replay", "pauses"] } as const;
 const RUNNING = { verbs: ["compare"], ignored: [NO_ENDPOINT] } as const;
 const GENERATED = { verbs: [...LOADING, "engines"], ignored: [SNAPSHOT] } as const;
 
@@ -78,14 +87,17 @@ const SELECTION = {
   },
   workloads: {
     value: "LIST",
-    verbs: ["compare"],
-    help:
-      "names from the list below, ycsb for A to F, or mixes such as put:40+delete:10+range:50, of " +
-      `${MIXABLE.join(", ")} (default: all but YCSB; put,range in a sweep)`,
+    verbs: ["compare", "pauses"],
+    help: {
+      compare:
+        "names from the list below, ycsb for A to F, or mixes such as put:40+delete:10+range:50, of " +
+        `${MIXABLE.join(", ")} (default: all but YCSB; put,range in a sweep)`,
+      pauses: "names from the list below (default: all)",
+    },
   },
   rounds: {
     value: "N",
-    verbs: REPORTING,
+    verbs: MEASURING,
     help: "repetitions; medians are shown, and more rounds separate smaller differences from noise",
     // Rounds count for more than their length: five halve the interval of three.
     defaults: {
@@ -96,6 +108,7 @@ const SELECTION = {
       "replay --quick": 3,
       engines: 5,
       "engines --quick": 1,
+      pauses: 5,
     },
   },
   quick: {
@@ -112,9 +125,10 @@ const SELECTION = {
 const SERVERS = {
   engines: {
     value: "LIST",
-    verbs: REPORTING,
+    verbs: MEASURING,
     help: {
       all: "engine names or module paths (default: those that store on disk)",
+      pauses: "engine names or module paths, each with any server flags",
       engines:
         "engine names or module paths; a list of values sweeps a setting: " +
         "'leveldb?block=4KiB,64KiB' (default: those that store on disk)",
@@ -123,6 +137,7 @@ const SERVERS = {
         "A list of values sweeps a setting: 'leveldb?block=4KiB,64KiB' " +
         "(default: those that store on disk)",
     },
+    defaults: { pauses: "lmdb" },
     ignored: [ENDPOINT, withFlag("no-kvorum")],
   },
   etcd: {
@@ -138,23 +153,25 @@ const SERVERS = {
     ignored: [ENDPOINT, withFlag("no-etcd")],
   },
   "no-etcd": { ...CONTENDING, help: "measure only Kvorum" },
-  "no-kvorum": { ...STARTED, verbs: ["compare", "replay"], help: "measure only etcd" },
+  "no-kvorum": { ...STARTED, verbs: ["compare", "replay", "pauses"], help: "measure only etcd" },
   members: {
     value: "LIST",
-    verbs: ["compare", "advise", "replay"],
+    verbs: CONTENDING.verbs,
     help: {
       compare:
         "cluster sizes: 1, 3 or 1,3. With 3, each workload runs at the leader and again at a " +
         "follower, those that restart or restore a server are left out, and fewer run by default",
       advise: "cluster sizes: 1, 3 or 1,3",
       replay: "cluster size, 1 or 3; the load is spread over the members",
+      pauses: "cluster size, 3 or 5",
     },
-    defaults: { all: 1 },
+    defaults: { all: 1, pauses: 3 },
     ignored: [{ ...ENDPOINT, verb: "compare" }],
   },
   "round-trip": {
     ...STARTED,
     value: "MS",
+    verbs: ["compare", "pauses"],
     help: "simulated round-trip time between the members (default 0)",
   },
   tls: {
@@ -164,7 +181,7 @@ const SERVERS = {
   "scratch-dir": {
     ...STARTED,
     value: "DIR",
-    verbs: REPORTING,
+    verbs: MEASURING,
     help: "a directory on the disk to measure (default: the temporary directory)",
   },
 } as const satisfies Record<string, Flag>;
@@ -277,7 +294,7 @@ const LOAD = {
   },
   warmup: {
     value: "S",
-    verbs: [...LOADING, "replay"],
+    verbs: [...LOADING, "replay", "pauses"],
     help: {
       all: "warm-up time before a run",
       replay:
@@ -288,6 +305,7 @@ const LOAD = {
       "compare --quick": 0.3,
       advise: 0.5,
       replay: 6,
+      pauses: 1,
       "advise --quick": 0.15,
       "replay --quick": 1,
     },
@@ -338,6 +356,7 @@ const reportFiles = (extension: string) => ({
   advise: `bench-advice.${extension}`,
   replay: `bench-replay.${extension}`,
   engines: `bench-engines.${extension}`,
+  pauses: `bench-pauses.${extension}`,
 });
 
 const REPORT = {
@@ -350,21 +369,22 @@ const REPORT = {
   },
   json: {
     value: "FILE",
-    verbs: REPORTING,
+    verbs: MEASURING,
     help: "all results",
     defaults: reportFiles("json"),
   },
   html: {
     value: "FILE",
-    verbs: [...REPORTING, "page"],
+    verbs: [...MEASURING, "page"],
     help: {
       all: "a report with plots",
+      pauses: "the report as a page",
       page: "the page to write (default: the report's name with .html)",
     },
     defaults: reportFiles("html"),
   },
-  csv: { value: "FILE", verbs: [...REPORTING, "page"], help: "the medians as CSV" },
-  markdown: { value: "FILE", verbs: [...REPORTING, "page"], help: "the tables as Markdown" },
+  csv: { value: "FILE", verbs: [...MEASURING, "page"], help: "the medians as CSV" },
+  markdown: { value: "FILE", verbs: [...MEASURING, "page"], help: "the tables as Markdown" },
   "cpu-profile": {
     value: "DIR",
     verbs: ["compare"],

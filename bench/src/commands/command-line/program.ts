@@ -1,5 +1,6 @@
 import { thisBuild } from "@kvorum/base/node";
 import { Command, Option } from "commander";
+import { DISRUPTIONS } from "../../pauses/disruptions.ts";
 import { WORKLOADS } from "../../workloads/catalogue.ts";
 import type { Workload } from "../../workloads/workload.ts";
 import { entryFor, type Flag, SECTIONS, VARIANTS, VERBS, type Verb } from "./flags.ts";
@@ -40,6 +41,11 @@ const TEXTS: Readonly<Record<Verb, Text>> = {
     details:
       "It makes the calls that a member makes, and checks every result. In each round every " +
       "engine gets a new process and a new store. The first engine is the reference.",
+  },
+  pauses: {
+    summary: "measures how long a cluster takes no writes when it loses its leader or is restarted",
+    details: "It also counts the failed calls, and checks that no acknowledged write is lost.",
+    workloads: DISRUPTIONS,
   },
 };
 
