@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { backupLimits } from "../../packages/backup/src/limits.ts";
 import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { archiveWatchLimits } from "../../packages/server/src/operations/backup/limits.ts";
-import { joinTiming } from "../../packages/server/src/replication/membership/join/waiting.ts";
+import { serverLimits } from "../../packages/server/src/shared/limits.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
 
@@ -120,10 +120,10 @@ test("a member that has no disk at all keeps its keys in its backup", async () =
 });
 
 test("a program without a log is warned of a long wait", async () => {
-  const { reminderMs } = joinTiming;
-  Object.assign(joinTiming, { reminderMs: 0 });
+  const { waitReminderMs } = serverLimits;
+  Object.assign(serverLimits, { waitReminderMs: 0 });
   const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => void Object.assign(joinTiming, { reminderMs }));
+  onTestFinished(() => void Object.assign(serverLimits, { waitReminderMs }));
   onTestFinished(() => warn.mockRestore());
   const cluster = await EmbeddedCluster.reserve(1);
   const flags = { ...newBackup().flags, ...RESTORING };

@@ -31,7 +31,7 @@ test("a member without a quorum is alive and not ready, and says why", async () 
   const { cluster, member, bootstrap, ask } = await startAlone();
   try {
     await expect.poll(() => member.log).toContain("serving peer traffic");
-    // All as etcd 3.7.5 responds.
+    // All as etcd 3.7.5 responds, except that /readyz gives the reason in place of a time-out.
     expect(await ask("/livez")).toEqual([200, "ok\n"]);
     expect(await ask("/health?serializable=true")).toEqual([200, '{"health":"true","reason":""}']);
     expect(await ask("/health")).toEqual([503, '{"health":"false","reason":"RAFT NO LEADER"}\n']);
@@ -41,7 +41,7 @@ test("a member without a quorum is alive and not ready, and says why", async () 
     ]);
     expect(await ask("/readyz")).toEqual([
       503,
-      expect.stringContaining("[-]linearizable_read failed: etcdserver: request timed out"),
+      expect.stringContaining("[-]linearizable_read failed: no leader is known"),
     ]);
     await expect.poll(() => member.log).toMatch(RegExp(`${UNPUBLISHED}.*no leader is`));
     expect(member.log).not.toContain("ready to serve client requests");

@@ -8,13 +8,15 @@ import {
   type Timer,
 } from "@kvorum/base";
 import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
+import { repeatStart } from "../../packages/server/src/boot/repeat-start.ts";
 import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
 import { restoreSnapshot } from "../../packages/server/src/data-dir/snapshot/restore-snapshot.ts";
-import type { RepairHost } from "../../packages/server/src/operations/repair/repair-and-reopen.ts";
+import type { RepairHost } from "../../packages/server/src/operations/repair/open-or-repair.ts";
 import { Member } from "../../packages/server/src/process/member/member.ts";
 import { PeerClient } from "../../packages/server/src/replication/peer/peer-client.ts";
 import { gates } from "../../packages/server/src/shared/config/feature-gates.ts";
 import { createMetrics } from "../../packages/server/src/shared/observe/metrics.ts";
+import { Phase } from "../../packages/server/src/shared/observe/phase.ts";
 import { SimulatedEngine } from "./simulated-engine.ts";
 
 const PEER_URL = "http://127.0.0.1:1";
@@ -118,14 +120,18 @@ export class SimulatedMember {
    * A start that may be crashed before it is through.
    * @param optionsFor options for this start alone, given the new process's clock
    */
-  begin(
+  async begin(
     optionsFor: (clock: Clock) => Partial<MemberOptions> = () => ({}),
     onOpened: (member: Member) => void = () => {},
     repairHost: RepairHost = {},
   ): Promise<Member> {
     this.#process = new ProcessClock(this.clock);
     const options = { ...this.#memberOptions(this.#process), ...optionsFor(this.#process) };
-    return Member.start(options, (_, member) => onOpened(member), repairHost);
+    const hosted = { ...options, phase: new Phase(options) };
+    const start = () => Member.start(hosted, (_, member) => onOpened(member), repairHost);
+    const member = await repeatStart(hosted, start);
+    member.phase.enter("serving");
+    return member;
   }
 
   /** Makes the data directory from a snapshot file. The member is named after its peer URL. */
@@ -205,7 +211,7 @@ export class SimulatedMember {
     return promise;
   }
 
-  #memberOptions(clock: ProcessClock): MemberOptions {
+  #memberOptions(clock: ProcessClock): Omit<MemberOptions, "phase"> {
     const quiet = () => {};
     return {
       name: "default",

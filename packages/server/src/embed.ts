@@ -2,7 +2,6 @@ import { resolve } from "node:path";
 import { checkedEngine, type Engine, loadEngine, shownBackend } from "@kvorum/backends";
 import { MemoryFileSystem, messageOf, unknownProtection } from "@kvorum/base";
 import { mapStacks, nodeClock, useIoThreads, warnOfMisuse } from "@kvorum/base/node";
-import { SEARCH_WAITS } from "./boot/join/cluster-search.ts";
 import type { EngineObjects } from "./process/serve/choose-engine.ts";
 import { type EmbeddedServer, embeddedServerOf } from "./process/serve/embedded-server.ts";
 import { REMOVED } from "./process/serve/start-member.ts";
@@ -14,6 +13,7 @@ import {
   readProgramOptions,
 } from "./shared/config/sources/program-options.ts";
 import { createLogger } from "./shared/observe/logger.ts";
+import { PHASES } from "./shared/observe/phase.ts";
 
 export type {
   EmbeddedClientOptions,
@@ -171,9 +171,10 @@ function logWriter(onLogLine: (line: string) => void): (line: string) => void {
 
 /** Without a log, nothing else would tell why the start does not resolve. */
 function warnOfWait(line: string): void {
-  if (!line.includes(SEARCH_WAITS)) return;
+  const { waitLine } = PHASES.searching;
+  if (!line.includes(waitLine)) return;
   const { level, reason } = JSON.parse(line) as Record<string, unknown>;
-  if (level === "warn") warnOfMisuse(`the member is ${SEARCH_WAITS}: ${reason}`);
+  if (level === "warn") warnOfMisuse(`the member is ${waitLine}: ${reason}`);
 }
 
 function throwUncaught(error: unknown): void {

@@ -8,13 +8,12 @@ import {
   messageOf,
 } from "@kvorum/base";
 import type { Entry, Message } from "@kvorum/raft";
-import { DirectoryChanged } from "../../../packages/server/src/boot/join/empty-directory.ts";
 import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
 import type { MemberParts } from "../../../packages/server/src/boot/open-member.ts";
 import type {
   RepairHost,
   RunningRepair,
-} from "../../../packages/server/src/operations/repair/repair-and-reopen.ts";
+} from "../../../packages/server/src/operations/repair/open-or-repair.ts";
 import { RepairError } from "../../../packages/server/src/operations/repair/repair-error.ts";
 import type { Member } from "../../../packages/server/src/process/member/member.ts";
 import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.ts";
@@ -275,12 +274,6 @@ export class Machine {
 
   #startFailed(process: Process, error: unknown): void {
     if (process !== this.#process || process.isStopping) return;
-    if (error instanceof DirectoryChanged) {
-      // As `startNode` does.
-      this.crash("keep");
-      this.start(process.flags);
-      return;
-    }
     const { signal } = process.givingUp;
     const isRefusal = error instanceof RepairError || UNNAMED_STORE.test(messageOf(error));
     if (signal.aborted && error === signal.reason) this.#world.reach("repair given up");

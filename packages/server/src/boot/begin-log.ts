@@ -26,18 +26,15 @@ const RESTORE_NEEDS_JOIN =
 
 /**
  * A new member founds a cluster with the others it is told of, or joins one that runs.
- * @returns undefined if it was restored from its backup; see `joinOrFound`
+ * @throws StartAgain as `joinOrFound` does
  */
-export async function beginLog(
-  options: MemberOptions,
-  dataDir: DataDir,
-): Promise<BegunLog | undefined> {
+export async function beginLog(options: MemberOptions, dataDir: DataDir): Promise<BegunLog> {
   const { fs, joinUrls, watchBackup, restoresFromBackup } = options;
   // The disk may have no space for a second restore beside one that was cut off.
   await abandonRestore({ fs, dataDir });
   const search = async (peerUrls: readonly string[]) => {
     const log = await joinOrFound(options, { dataDir, peerUrls });
-    return log && { log, remotes: [] };
+    return { log, remotes: [] };
   };
   if (joinUrls) return search(options.advertisePeerUrls);
   const isNew = options.initialClusterState === "new";

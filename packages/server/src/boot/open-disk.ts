@@ -61,8 +61,8 @@ export type DiskOptions = LogOptions &
   >;
 
 interface OpeningOptions extends DiskOptions {
-  /** Creates the log, if the directory has none. Undefined: it has restored the member instead. */
-  readonly beginLog: (dataDir: DataDir) => Promise<BegunLog | undefined>;
+  /** Creates the log, if the directory has none. */
+  readonly beginLog: (dataDir: DataDir) => Promise<BegunLog>;
   /** Whether `beginLog` may wait for long. */
   readonly mayWait?: boolean;
   /** May refuse before the WAL is changed. After "NO_SPACE" leftovers go, and it is called again. */
@@ -107,8 +107,7 @@ async function open(options: OpeningOptions, { isRetry = false } = {}): Promise<
     // Also without the setting: better a start that fails than a read that ends the member.
     if (dataDir.storedEngine.version >= COMPRESSED_FORMAT_VERSION) loadZstd();
     const context = installContext(options, dataDir);
-    const disk = await (dataDir.hasWal ? recover(options, context) : begin(options, context));
-    if (disk !== undefined) return disk;
+    return await (dataDir.hasWal ? recover(options, context) : begin(options, context));
   } catch (error) {
     await dataDir.release();
     const isFull = (error as { readonly code?: unknown }).code === "NO_SPACE";
@@ -116,8 +115,6 @@ async function open(options: OpeningOptions, { isRetry = false } = {}): Promise<
       return open(options, { isRetry: true });
     throw doubtingWal(options, error);
   }
-  await dataDir.release();
-  return open(options);
 }
 
 /** Opens the disk of a member that has run before. */
@@ -165,11 +162,11 @@ async function recover(options: OpeningOptions, context: InstallContext): Promis
   }
 }
 
-/** Creates the store and the WAL of a new member. @returns undefined if it was restored instead */
+/** Creates the store and the WAL of a new member. */
 async function begin(
   options: OpeningOptions,
   { engine, dataDir, warn }: InstallContext,
-): Promise<OpenedDisk | undefined> {
+): Promise<OpenedDisk> {
   const openStore = () => engine.open({ directory: dataDir.engineDirectory, warn });
   let backend: Backend | undefined = await openStore();
   let begun: BegunLog | undefined;
@@ -181,7 +178,6 @@ async function begin(
     // Data may appear during the wait, and an engine that is closed then might remove their files.
     if (options.mayWait) await backend.close().finally(() => (backend = undefined));
     begun = await options.beginLog(dataDir);
-    if (begun === undefined) return undefined;
     backend ??= await openStore();
     return { dataDir, backend, isNew: true, position, ...begun };
   } catch (error) {

@@ -1,6 +1,7 @@
 import type { Engine } from "@kvorum/backends";
 import type { Prng } from "@kvorum/base";
 import type { Metrics } from "../shared/observe/metrics.ts";
+import type { Phase } from "../shared/observe/phase.ts";
 import type { DialTls } from "../shared/tls/dial-tls.ts";
 import type { StoreSettings } from "../state-machine/store/store-settings.ts";
 import type { PeerClient } from "./peer/peer-client.ts";
@@ -58,4 +59,6 @@ export interface ReplicationOptions extends StoreSettings {
   readonly isEphemeral?: boolean;
   readonly prng: Prng;
   readonly metrics: Metrics;
+  /** The steps of the start enter their phases. The host enters "serving". */
+  readonly phase: Phase;
 }

@@ -1,5 +1,7 @@
 /** The node's own limits and intervals. Those of the API are in `@kvorum/api`. */
 export const serverLimits = {
+  /** A wait of the start that lasts this long is logged as a warning, and again at this interval. */
+  waitReminderMs: 10_000,
   /** The gap between committed and applied entries above which proposals are refused. Source: etcd maxGapBetweenApplyAndCommitIndex. */
   applyGapEntriesMax: 5_000,
   /** Base of the request time-out, to which two election time-outs are added. Source: etcd ReqTimeout. */

@@ -16,3 +16,11 @@ export class StartError extends Error {
     this.level = options?.level ?? "fatal";
   }
 }
+
+/**
+ * Thrown by a step of the start that has changed the data directory, or found it changed. The host
+ * then begins the start again, with the choice of the engine. The message says why.
+ */
+export class StartAgain extends Error {
+  override readonly name = "StartAgain";
+}

@@ -10,7 +10,7 @@ import {
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.ts";
 import { lookAt, type Sighting } from "../../replication/membership/join/look-at.ts";
-import { joinTiming, WaitLog } from "../../replication/membership/join/waiting.ts";
+import { joinTiming } from "../../replication/membership/join/waiting.ts";
 import type { MemberOptions } from "../member-options.ts";
 import type { BackupWatch } from "./backup-watch.ts";
 import type { EmptyDirectory } from "./empty-directory.ts";
@@ -31,8 +31,6 @@ type Step =
   | { readonly kind: "restore"; readonly founderUrls: string[]; readonly revision: MainRevision }
   | { readonly kind: "join"; readonly admission: joinpb.Admission };
 type Running = joinpb.Running & Pick<Sighting, "url" | "address">;
-
-export const SEARCH_WAITS = "waiting to join or found a cluster";
 
 const STATE_EXISTING =
   '--initial-cluster-state is "existing". Start a member that has data, or mount the volume of its ' +
@@ -55,20 +53,21 @@ export class ClusterSearch {
     this.#joiner = new Joiner({ ...options, ...parts, objection: () => this.#objection() });
   }
 
-  /** @throws DirectoryChanged, once the directory can be opened anew */
+  /** @throws StartAgain, once the directory can be opened anew */
   async run(): Promise<Exclude<Step, Wait>> {
-    const { clock, signal, onEmpty } = this.#options;
+    const { clock, signal, phase, onEmpty } = this.#options;
     const { directory, backup } = this.#parts;
     try {
       const step = await this.#search().finally(() => backup?.stop());
       await directory.check();
+      phase.enter("opening");
       onEmpty?.(undefined);
       return step;
     } catch (error) {
       signal?.throwIfAborted();
       // A changed directory also explains any other error.
       await directory.check().catch(async (change: unknown) => {
-        this.#joiner.reason = messageOf(change);
+        phase.enter("searching", messageOf(change));
         await directory.settled(clock, signal);
         throw change;
       });
@@ -77,17 +76,16 @@ export class ClusterSearch {
   }
 
   async #search(): Promise<Exclude<Step, Wait>> {
-    const { fs, clock, signal, joinUrls, onEmpty } = this.#options;
+    const { fs, clock, signal, joinUrls, phase, onEmpty } = this.#options;
     const { dataDir, directory } = this.#parts;
     this.staysLearner = (await readJoinNote({ fs, dataDir }))?.staysLearner ?? false;
-    const log = new WaitLog(this.#options, SEARCH_WAITS);
+    phase.enter("searching");
     onEmpty?.(this.#joiner);
     for (;;) {
       const step = await (joinUrls ? this.#tryListed(joinUrls) : this.#tryAlone());
       signal?.throwIfAborted();
       if (step.kind !== "wait") return step;
-      this.#joiner.reason = step.reason;
-      log.waits(step.reason);
+      phase.enter("searching", step.reason);
       await pause(clock, joinTiming.retryMs, signal);
       await directory.check();
     }

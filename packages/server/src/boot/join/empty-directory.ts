@@ -2,11 +2,7 @@ import { join } from "node:path";
 import { type Clock, type FileSystem, pause, systemCode } from "@kvorum/base";
 import type { DataDir } from "../../data-dir/data-dir.ts";
 import { MEMBER_FILES } from "../../data-dir/data-dir-paths.ts";
-
-/** The host must begin the member's start again, since the engine, too, may be another one now. */
-export class DirectoryChanged extends Error {
-  override readonly name = "DirectoryChanged";
-}
+import { StartAgain } from "../../shared/start-error.ts";
 
 /** Files that have not changed for this long are not being copied any more. */
 const SETTLED_MS = 2_000;
@@ -31,11 +27,11 @@ export class EmptyDirectory {
     this.#files = files;
   }
 
-  /** @throws DirectoryChanged */
+  /** @throws StartAgain */
   async check(): Promise<void> {
     const files = await describe(this.#fs, this.#dataDir);
     if (files === this.#files && this.#dataDir.displaced() === undefined) return;
-    throw new DirectoryChanged(`the files of ${this.#dataDir.path} have changed, and may be data`);
+    throw new StartAgain(`the files of ${this.#dataDir.path} have changed, and may be data`);
   }
 
   /** Resolves when the files have stopped changing. A start would cut off a half-copied WAL. */

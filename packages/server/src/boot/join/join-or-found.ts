@@ -10,6 +10,7 @@ import {
   type OpenedRaftLog,
 } from "../../replication/consensus/log/open-raft-log.ts";
 import { clusterId, memberId } from "../../shared/cluster/ids.ts";
+import { StartAgain } from "../../shared/start-error.ts";
 import type { MemberOptions } from "../member-options.ts";
 import { ClusterSearch } from "./cluster-search.ts";
 import { EmptyDirectory } from "./empty-directory.ts";
@@ -20,13 +21,13 @@ import { abandonRestore, placeRestored } from "./place-restored.ts";
  * neither join nor found a cluster, and logs why. The note is written before the WAL, so a member
  * that has a WAL always knows what is left to do.
  * @param peerUrls this member's
- * @returns undefined if the member was restored, and must be opened like one that has run before
- * @throws DirectoryChanged; Error if the cluster refuses the member; the reason of `options.signal`
+ * @throws StartAgain if the member was restored, or if files have appeared; Error if the cluster
+ *   refuses the member; the reason of `options.signal`
  */
 export async function joinOrFound(
   options: MemberOptions,
   { dataDir, peerUrls }: { readonly dataDir: DataDir; readonly peerUrls: readonly string[] },
-): Promise<OpenedRaftLog | undefined> {
+): Promise<OpenedRaftLog> {
   const { name, joinUrls, clock, prng, logger, fs } = options;
   const token = `${clock.wallMs()} ${prng.float()} ${prng.float()}`;
   const id = memberId(peerUrls, token);
@@ -39,7 +40,7 @@ export async function joinOrFound(
   if (step.kind === "restore") {
     logger.info("founding a cluster from the backup", { revision: step.revision });
     await placeRestored({ fs, dataDir }, { ...step, cluster, wallMs: clock.wallMs() });
-    return undefined;
+    throw new StartAgain("the member was restored from its backup");
   }
   await abandonRestore({ fs, dataDir });
   const walDir = dataDir.walDirectory;

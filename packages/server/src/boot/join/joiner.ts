@@ -9,6 +9,7 @@ import type { EmptyDirectory } from "./empty-directory.ts";
 type Options = Pick<
   MemberOptions,
   | "clock"
+  | "phase"
   | "name"
   | "advertisePeerUrls"
   | "learnersMax"
@@ -25,8 +26,6 @@ type Options = Pick<
 
 /** A member that has neither a WAL nor a store, as the other members see it. */
 export class Joiner implements EmptyMember {
-  /** Why the member does not start yet. */
-  reason = "it is looking for its cluster";
   readonly #options: Options;
   readonly #startedMs: number;
   /** By their peer URLs. */
@@ -41,6 +40,10 @@ export class Joiner implements EmptyMember {
     this.#request = { ...own, attempt: 0, clusterId: 0n, learnersMax, staysLearner: false };
     this.#startedMs = clock.nowMs();
     this.#calledMs = this.#startedMs;
+  }
+
+  get reason(): string {
+    return this.#options.phase.reason;
   }
 
   /** Whether any cluster that has this member has had the time to call it. */

@@ -1,6 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { createMetrics } from "../../shared/observe/metrics.ts";
+import { Phase } from "../../shared/observe/phase.ts";
 import { recordingLogger } from "../../shared/observe/testing/recording-logger.ts";
 import type { MemberOptions } from "../member-options.ts";
 
@@ -25,6 +26,7 @@ export function bootOptions(
     heartbeatIntervalMs: 100,
     prng: createPrng(1),
     logger: recordingLogger(),
+    phase: new Phase({ clock: nodeClock, logger: given.logger ?? recordingLogger() }),
     metrics: createMetrics({
       services: [],
       extensive: false,

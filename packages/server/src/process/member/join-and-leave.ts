@@ -26,26 +26,19 @@ export class JoinAndLeave {
   readonly #parts: MemberParts;
   readonly #wiring: Wiring;
   readonly #stopping = new AbortController();
-  /** Undefined once the member has finished its join, and without --join. */
-  #note: MemberParts["joinNote"];
+  /** Undefined without --join, and if the member had finished its join before this start. */
+  readonly #note: MemberParts["joinNote"];
   /** Set from a call of `leave` on, unless it fails. */
   #onLeft: (() => void) | undefined;
-  #hasCheckedUrls = false;
 
   constructor(parts: MemberParts, wiring: Wiring) {
     const { options, joinNote } = parts;
     this.#parts = parts;
     this.#wiring = wiring;
     this.#note = options.joinUrls && joinNote;
-    const founderUrls = () => this.#note?.founderUrls ?? [];
-    const hasCheckedUrls = () => this.#hasCheckedUrls;
-    const own = { member: options, founderUrls, hasCheckedUrls, signal: this.#stopping.signal };
+    const founderUrls = () => (options.phase.isBefore("ready") && this.#note?.founderUrls) || [];
+    const own = { member: options, founderUrls, signal: this.#stopping.signal };
     this.sponsor = options.joinUrls && new Sponsor({ ...parts, ...wiring, ...own });
-  }
-
-  /** Whether the member waits for its promotion, or for the other members of a new cluster. */
-  get isJoining(): boolean {
-    return this.#note !== undefined;
   }
 
   /**
@@ -57,12 +50,11 @@ export class JoinAndLeave {
     const { signal } = this.#stopping;
     const parts = { ...this.#wiring, member: options, cluster, signal };
     await correctPeerUrls(parts);
-    this.#hasCheckedUrls = true;
+    options.phase.enter("promoting");
     if (this.#note?.staysLearner === false) await promoteSelf(parts);
     await publish();
     await awaitFounders(parts, this.#note?.founderUrls ?? []);
     if (joinNote) await removeJoinNote({ fs: options.fs, dataDir: disk.dataDir });
-    this.#note = undefined;
   }
 
   /**

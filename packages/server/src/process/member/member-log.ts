@@ -8,7 +8,6 @@ import type { AppliedResponse } from "../../state-machine/apply/applied-response
 
 /** The progress of a member that is waiting to serve. */
 interface Standing {
-  readonly hasLeader: boolean;
   readonly committedIndex: LogIndex;
   readonly appliedIndex: LogIndex;
 }
@@ -48,13 +47,11 @@ export class MemberLog {
     this.#options.logger.info("published local member to cluster through raft", fields);
   }
 
-  unpublished(timeoutMs: number, { hasLeader, committedIndex, appliedIndex }: Standing): void {
+  unpublished(timeoutMs: number, { committedIndex, appliedIndex }: Standing): void {
     this.#options.logger.warn("failed to publish local member to cluster through raft", {
       ...this.#publication(timeoutMs),
       error: "context deadline exceeded",
-      reason: hasLeader
-        ? "this member serves when it has caught up with the leader"
-        : "no leader is known: a majority of the members must run and reach each other's peer URLs",
+      reason: this.#options.phase.reason,
       "commit-index": committedIndex,
       "applied-index": appliedIndex,
     });

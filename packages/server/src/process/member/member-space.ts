@@ -39,7 +39,6 @@ export class MemberSpace implements QuotaRules {
   readonly #gauge: SpaceGauge;
   readonly #others: PeerCapacities;
   readonly #defragmenter: AutoDefragmenter;
-  #isStarted = false;
 
   /** It bounds the WAL and defragments from now on, since catching up takes space too. */
   constructor(parts: MemberParts, wiring: SpaceWiring) {
@@ -77,11 +76,10 @@ export class MemberSpace implements QuotaRules {
     signal.addEventListener("abort", () => timer.clear());
   }
 
-  /** Call it once the member has caught up with its log. */
+  /** Call it once the member is ready. */
   start(): void {
     const { signal } = this.#stopping;
     if (signal.aborted) return;
-    this.#isStarted = true;
     this.#look();
     if (!this.#compactsForSpace) return;
     const compactor = this.#wireCompactor();
@@ -167,7 +165,7 @@ export class MemberSpace implements QuotaRules {
       this.alarm.isOwn;
     if (isWorthwhile && !maintenance.isDefragmenting) this.#defragmenter.look(space).catch(onFault);
     if (this.#compactsForSpace || this.#disk.isLow) this.#others.look();
-    if (!this.#isStarted) return;
+    if (this.#parts.options.phase.isBefore("ready")) return;
     const { signal } = this.#stopping;
     if (this.#disk.isLow) this.#gauge.measureKeys(signal).catch(onFault);
     if (isAbove(space, spaceLimits.fullShare)) this.#gauge.measureTombstones(signal).catch(onFault);

@@ -18,8 +18,8 @@ import { DiagnosticsService } from "../../operations/diagnostics/diagnostics-ser
 import { RequestObserver } from "../../operations/diagnostics/request-observer.ts";
 import { RevisionTimes } from "../../operations/diagnostics/times/revision-times.ts";
 import { type ScrubParts, wireScrubber } from "../../operations/repair/detect/wire-scrubber.ts";
+import { openOrRepair, type RepairHost } from "../../operations/repair/open-or-repair.ts";
 import { type PastRepair, readRepairs } from "../../operations/repair/past-repairs.ts";
-import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.ts";
 import { StoreDonor } from "../../operations/repair/sources/store-donor.ts";
 import { Consensus } from "../../replication/consensus/consensus.ts";
 import { LeaderTransfer } from "../../replication/consensus/leadership/leader-transfer.ts";
@@ -34,6 +34,7 @@ import {
   wireMembership,
 } from "../../replication/membership/wire-membership.ts";
 import type { Cluster } from "../../shared/cluster/cluster.ts";
+import type { Phase } from "../../shared/observe/phase.ts";
 import { Applier } from "../../state-machine/apply/applier.ts";
 import { ApplyLoop } from "../../state-machine/apply/apply-loop.ts";
 import { ApplyMetrics } from "../../state-machine/apply/apply-metrics.ts";
@@ -58,6 +59,10 @@ import { WatchTokens } from "./watch-tokens.ts";
 import { type HistoryParts, wireHistory } from "./wire-history.ts";
 import { type RaftParts, wireRaftNode } from "./wire-raft-node.ts";
 import { type SnapshotParts, wireSnapshots } from "./wire-snapshots.ts";
+
+const NO_LEADER =
+  "no leader is known: a majority of the members must run and reach each other's peer URLs";
+const CATCHING_UP = "this member serves when it has caught up with the leader";
 
 /**
  * A running member: the composition root. Both data paths are wired here and nowhere else.
@@ -123,17 +128,19 @@ export class Member {
    * it serves clients.
    * @param onOpened called with the member and its peer port's handler, before other members are
    *   contacted. The member can report its status, but must not be given clients yet.
-   * @throws StorageError | BackendError naming what is wrong with the directory or its files
+   * @throws StorageError | BackendError naming what is wrong with the directory or its files;
+   *   StartAgain for `repeatStart`
    */
   static async start(
     options: MemberOptions,
     onOpened: (peerHandler: RequestListener, member: Member) => void,
     repairHost: RepairHost = {},
   ): Promise<Member> {
-    const open = () => openMember(options);
-    const parts = await open().catch((error: unknown) =>
-      repairAndReopen(error, { options, host: repairHost, open }),
-    );
+    const parts = await openOrRepair({
+      options,
+      host: repairHost,
+      open: () => openMember(options),
+    });
     const member = new Member(parts, repairHost);
     try {
       await member.revisionTimes.open();
@@ -218,6 +225,10 @@ export class Member {
     this.#log.opened(parts);
   }
 
+  get phase(): Phase {
+    return this.#parts.options.phase;
+  }
+
   /** The first error that showed the store to be corrupt; undefined while it counts as intact. */
   get corruption(): Error | undefined {
     return this.#parts.corruption.error;
@@ -295,21 +306,24 @@ export class Member {
     const { node, requestTimeoutMs } = this.consensus;
     this.#reminder = options.clock.every(requestTimeoutMs, () =>
       this.#log.unpublished(requestTimeoutMs, {
-        hasLeader: node.leader !== 0n,
         committedIndex: node.committedIndex,
         appliedIndex: this.applyLoop.appliedIndex,
       }),
     );
+    const whyBehind = () => (node.leader === 0n ? NO_LEADER : CATCHING_UP);
+    options.phase.enter("awaitingLeader", whyBehind);
     // The others take a member that has published, but has no entry of a leader, for emptied.
     await this.#history.led;
     await this.#jump.finish();
     const attributes = { id: this.id, name: options.name, clientUrls: options.advertiseClientUrls };
     await this.joinAndLeave.finishJoin(async () => {
+      options.phase.enter("publishing", whyBehind);
       await this.#membership.publisher.publishAttributes(attributes);
       this.#reminder?.clear();
     });
     // The way back to etcd needs a forced start's jump in the store, also after a kill.
     if (this.#parts.forcedIndex > disk.position.index) await this.#parts.opened.buffered.flush();
+    options.phase.enter("ready");
     this.revisionTimes.start();
     this.#space.start();
     this.#log.published(requestTimeoutMs);
@@ -326,6 +340,7 @@ export class Member {
 
   async #stop(drained: Promise<unknown> | undefined): Promise<void> {
     const { publisher, versions, changes, downgrades } = this.#membership;
+    this.phase.enter("stopping");
     this.#log.closing();
     this.#reminder?.clear();
     this.#removalWatch?.stop();

@@ -10,6 +10,7 @@ import {
 } from "../../data-dir/revision-jump.ts";
 import type { Consensus } from "../../replication/consensus/consensus.ts";
 import type { Publisher } from "../../replication/membership/publisher.ts";
+import { PHASES } from "../../shared/observe/phase.ts";
 
 /**
  * The revision jump that a restored member waits for; see `revision-jump.ts`. Members that were
@@ -75,12 +76,17 @@ export class PendingJump {
 
   stop(): void {
     this.#clockWait?.clear();
+    this.#clockWait = undefined;
   }
 
   /** Resolves when the engine durably has the jump, if the member was restored. */
   async finish(): Promise<void> {
     const { options, disk, opened, restoredRevision } = this.#parts;
     if (restoredRevision === 0) return;
+    const { phase, clock } = options;
+    phase.enter("jumping", () =>
+      this.#clockWait === undefined ? PHASES.jumping.reason : wrongClockText(clock.wallMs()),
+    );
     await this.#jumped.promise;
     await opened.buffered.flush();
     await removeJumpMark({ fs: options.fs, dataDir: disk.dataDir });

@@ -12,9 +12,10 @@ import {
   describeStatus,
   type ProgressOptions,
 } from "../../operations/convert/progress.ts";
-import { type RepairHost, repairAndReopen } from "../../operations/repair/repair-and-reopen.ts";
+import { openOrRepair, type RepairHost } from "../../operations/repair/open-or-repair.ts";
 import type { Config } from "../../shared/config/config.ts";
 import { spellSetting } from "../../shared/config/sources/setting-source.ts";
+import { StartAgain } from "../../shared/start-error.ts";
 import { type EngineObjects, holdsDataOf, settingThatKeeps } from "./choose-engine.ts";
 
 /** How the host of a node shows a conversion, beside the log. */
@@ -53,6 +54,7 @@ export async function convertAtStart(
     beforeBytes,
     afterBytes = 0,
   } = await convert(member, conversion).catch((cause: unknown) => {
+    if (cause instanceof StartAgain) throw cause;
     const refusal = `${holdsDataOf(config, stored)}, and was not converted to "${to}"`;
     const reason = messageOf(cause).replace(/\.?( Nothing was changed\.)?$/, "");
     const remedy = `To continue without converting, start with ${settingThatKeeps(config, stored)}`;
@@ -88,9 +90,7 @@ async function convert(
     autoRepair,
   };
   const open = () => convertDataDir(options);
-  return open().catch((error: unknown) =>
-    repairAndReopen(error, { options: { ...member, engine: from }, host: repair, open }),
-  );
+  return openOrRepair({ options: { ...member, engine: from }, host: repair, open });
 }
 
 /** Sends a conversion's progress to the display, and to the log unless a terminal has a bar. */

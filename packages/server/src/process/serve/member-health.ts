@@ -4,6 +4,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { etcdVersion } from "../../shared/config/version.ts";
 import { processDebugVars } from "../../shared/http/debug-vars.ts";
 import type { NodeHealth } from "../../shared/http/node-health.ts";
+import type { Phase } from "../../shared/observe/phase.ts";
 import { openFilesLimit } from "../../shared/observe/process-metrics.ts";
 import { publicReason } from "../../shared/observe/repair-metrics.ts";
 import type { Member } from "../member/member.ts";
@@ -19,7 +20,7 @@ export function healthOf(
   member: Member,
   options: { readonly commandLine: readonly string[]; readonly metricsText: () => Promise<string> },
 ): NodeHealth {
-  const { consensus, store: opened, cluster } = member;
+  const { consensus, store: opened, cluster, phase } = member;
   const { node, reads } = consensus;
   return {
     alarms: () => opened.alarms.list().map(({ alarm }) => alarmName(alarm)),
@@ -30,7 +31,7 @@ export function healthOf(
     },
     linearizableRead: (timeoutMs) =>
       new Promise((resolve, reject) => {
-        if (member.joinAndLeave.isJoining) throw new Error("this member is joining its cluster");
+        if (!phase.isServing) throw new Error(phase.reason);
         const timer = nodeClock.after(timeoutMs, () => reject(apiError("timeout")));
         reads.wait({
           ready() {
@@ -61,16 +62,13 @@ export function healthOf(
  * What the endpoints report before a member is open: alive, so that a liveness probe does not kill
  * the process, but not ready.
  */
-export function healthWhileStarting(
-  metricsText: () => Promise<string>,
-  whyNotReady: () => string,
-): NodeHealth {
+export function healthWhileStarting(phase: Phase, metricsText: () => Promise<string>): NodeHealth {
   return {
     alarms: () => [],
     hasLeader: () => false,
     isLearner: () => false,
     serializableRead: async () => {},
-    linearizableRead: () => Promise.reject(new Error(whyNotReady())),
+    linearizableRead: () => Promise.reject(new Error(phase.reason)),
     versions: () => ({ server: etcdVersion, cluster: undefined, storage: undefined }),
     metricsText,
     debugVars: () => ({}),

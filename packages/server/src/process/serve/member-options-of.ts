@@ -26,6 +26,7 @@ export interface HostParts
     | "hasSpareDescriptors"
     | "clientMemory"
     | "metrics"
+    | "phase"
     | "logger"
     | "onFault"
     | "onRemoved"

@@ -16,6 +16,7 @@ import type { HealthOptions } from "../../shared/http/health.ts";
 import type { NodeHealth } from "../../shared/http/node-health.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { Metrics } from "../../shared/observe/metrics.ts";
+import type { Phase } from "../../shared/observe/phase.ts";
 import { CertificateWatch } from "../../shared/tls/certificate-watch.ts";
 import { bindClients, bindPeers, type Listening, tlsFields } from "../listen/bind-listeners.ts";
 import { type ConnectionLimit, connectionLimitOfProcess } from "../listen/connection-limit.ts";
@@ -32,6 +33,7 @@ export interface NodePortsOptions {
   /** As /debug/vars may show it to anybody: without secrets. */
   readonly commandLine: readonly string[];
   readonly repair: NodeRepair;
+  readonly phase: Phase;
 }
 
 /** What is served on the node's ports; undefined: switched off. */
@@ -53,8 +55,7 @@ const SERVING = {
  *
  * ```
  *              peers                metrics    clients
- *  bound       -                    -          -
- *  converting  -                    probes     -
+ *  starting    -                    probes     -
  *  empty       that it is empty     probes     -
  *  repairing   a donor's store      probes     probes
  *  opened      all                  all        as before
@@ -72,7 +73,6 @@ export class NodePorts {
   readonly #connectionLimit: ConnectionLimit;
   readonly #starting: StartingHandler;
   #servesPeers = false;
-  #servesClients = false;
   #metricsHandler: HttpHandler | undefined;
 
   /** @throws StartError naming the address; no port stays bound then */
@@ -108,11 +108,7 @@ export class NodePorts {
     this.#peerPorts = bound.peerPorts;
     this.#connectionLimit = bound.connectionLimit;
     this.#starting = new StartingHandler(() => options.repair.running?.inbox);
-    if (options.config.featureGates.InitialCorruptCheck) this.#servePeers(this.#starting.handle);
-  }
-
-  get servesClients(): boolean {
-    return this.#servesClients;
+    if (options.config.featureGates.InitialCorruptCheck) this.#servePeers();
   }
 
   get hasSpareDescriptors(): boolean {
@@ -144,31 +140,23 @@ export class NodePorts {
     }
   }
 
-  /** The member, while it looks for a cluster to join. */
-  get empty(): EmptyMember | undefined {
-    return this.#starting.empty;
-  }
-
-  serveWhileStarting(metrics: Metrics, whyNotReady: () => string): void {
-    this.#serveMetrics(
-      healthWhileStarting(() => metrics.text(), whyNotReady),
-      metrics,
-    );
+  /** Call it whenever the start begins. */
+  serveWhileStarting(metrics: Metrics): void {
+    this.#starting.takeBack();
+    this.#serveMetrics(this.#healthWhileStarting(metrics), metrics);
   }
 
   /** @param empty undefined once the member has found its cluster */
-  serveWhileEmpty(empty: EmptyMember | undefined, metrics: Metrics): void {
+  serveWhileEmpty(empty: EmptyMember | undefined): void {
     this.#starting.empty = empty;
-    this.#servePeers(this.#starting.handle);
-    this.serveWhileStarting(metrics, () => empty?.reason ?? "the member is starting");
+    this.#servePeers();
   }
 
   /** Call it at most once, before `serveOpened`. */
   serveWhileRepairing(metrics: Metrics): void {
     const { repair } = this.#options;
-    const node = repair.health(() => metrics.text());
-    this.#servePeers(this.#starting.handle);
-    this.#serveMetrics(node, metrics);
+    const node = this.#healthWhileStarting(metrics);
+    this.#servePeers();
     const handler = this.#clientHandler(this.#healthOptions(node, metrics), {
       gateway: repair.defer,
       v2: repair.defer,
@@ -185,13 +173,13 @@ export class NodePorts {
   serveOpened(served: Pick<Served, "member" | "metrics">, peerHandler: RequestListener): void {
     const { logger } = this.#options;
     this.#starting.handOver(peerHandler);
-    this.#servePeers(peerHandler);
+    this.#servePeers();
     for (const { address } of this.#peerPorts) logger.info("serving peer traffic", { address });
     this.#serveMetrics(this.#healthOf(served), served.metrics);
   }
 
   serveClients(served: Served): void {
-    const { config, logger, repair } = this.#options;
+    const { config, logger, repair, phase } = this.#options;
     const { member, metrics, v2, ui } = served;
     const handler = this.#clientHandler(this.#healthOptions(this.#healthOf(served), metrics), {
       gateway: config.grpc.gateway ? member.gateway.handler : undefined,
@@ -205,6 +193,7 @@ export class NodePorts {
     if (config.clientTls.certFile !== undefined || config.clientTls.keyFile !== undefined) {
       logger.info("starting with client TLS", tlsFields(config.clientTls));
     }
+    phase.enter("serving");
     for (const { listener, serves, security } of this.listening) {
       if (serves === "metrics") continue;
       logger.info("ready to serve client requests");
@@ -216,7 +205,6 @@ export class NodePorts {
         logger.info(SERVING[kind], { traffic: serves, address: listener.address });
       }
     }
-    this.#servesClients = true;
     repair.resume(handler);
   }
 
@@ -227,8 +215,8 @@ export class NodePorts {
     for (const port of this.#peerPorts) port.close();
   }
 
-  #servePeers(handler: RequestListener): void {
-    if (!this.#servesPeers) for (const port of this.#peerPorts) port.serve(handler);
+  #servePeers(): void {
+    if (!this.#servesPeers) for (const port of this.#peerPorts) port.serve(this.#starting.handle);
     this.#servesPeers = true;
   }
 
@@ -244,6 +232,10 @@ export class NodePorts {
     const urls = [...listen.clientUrls, ...clustering.advertiseClientUrls];
     const ownHosts = [hostname(), ...urls.map(({ host }) => host)];
     return createClientHttp({ ...health, ...parts, corsOrigins, hostWhitelist, ownHosts });
+  }
+
+  #healthWhileStarting(metrics: Metrics): NodeHealth {
+    return healthWhileStarting(this.#options.phase, () => metrics.text());
   }
 
   #healthOf({ member, metrics }: Pick<Served, "member" | "metrics">): NodeHealth {

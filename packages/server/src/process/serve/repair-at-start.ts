@@ -1,16 +1,13 @@
 // What a node adds to the repair of its member's store: sources, and showing that it goes on.
 
-import type { RepairHost, RunningRepair } from "../../operations/repair/repair-and-reopen.ts";
+import type { RepairHost, RunningRepair } from "../../operations/repair/open-or-repair.ts";
 import type { Config } from "../../shared/config/config.ts";
 import { parseInitialCluster } from "../../shared/config/initial-cluster.ts";
 import { hrefsOf } from "../../shared/config/listen-url.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "../../shared/http/handler.ts";
-import type { NodeHealth } from "../../shared/http/node-health.ts";
 import { respondError } from "../../shared/http/respond.ts";
 import { serverLimits } from "../../shared/limits.ts";
-import { publicReason } from "../../shared/observe/repair-metrics.ts";
 import type { ConversionDisplay } from "./convert-at-start.ts";
-import { healthWhileStarting } from "./member-health.ts";
 
 export interface NodeRepairOptions {
   readonly config: Config;
@@ -54,16 +51,6 @@ export class NodeRepair implements RepairHost {
     else if (isNew) display?.show("begun", `Repairing ${store}: ${repair.reason}`);
     else display?.show("running", `Repairing: ${repair.status}`);
   };
-
-  /** Alive, so that a liveness probe does not kill the process, but not ready. */
-  health(metricsText: () => Promise<string>): NodeHealth {
-    const whyNotReady = (): string => {
-      const repair = this.#running;
-      if (repair === undefined) return "the store was repaired, and the member is starting";
-      return `the store is being repaired (${publicReason(repair.reason)}): ${repair.status}`;
-    };
-    return healthWhileStarting(metricsText, whyNotReady);
-  }
 
   /** For the requests that need the member. They wait, as connections do at any start. */
   readonly defer: HttpHandler = (request, response) => {

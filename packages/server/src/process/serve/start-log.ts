@@ -6,7 +6,7 @@ import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { hasWal } from "../../data-dir/wal/read-wal.ts";
 import type { Config } from "../../shared/config/config.ts";
 import { hrefsOf } from "../../shared/config/listen-url.ts";
-import { etcdVersion, type Runtime } from "../../shared/config/version.ts";
+import { etcdVersion } from "../../shared/config/version.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 
 /** Says in the log what a node starts with, in etcd's words. */
@@ -31,16 +31,16 @@ export class StartLog {
   }
 
   /** Once the ports are bound. @param engine the one in use, with its settings */
-  async starting(fs: FileSystem, runtime: Runtime, engine: string): Promise<void> {
+  async starting(fs: FileSystem, engine: string): Promise<void> {
     const { dataDir, walDir } = this.#config.member;
     const isInitialized = await hasWal(fs, dataDirPaths(dataDir, walDir).walDirectory);
     this.#logger.info("starting an etcd server", {
       "etcd-version": etcdVersion,
       "git-sha": thisBuild().commit,
       "kvorum-version": thisBuild().version,
-      "node-version": runtime.nodeVersion,
-      "node-os": runtime.platform,
-      "node-arch": runtime.architecture,
+      "node-version": process.version,
+      "node-os": process.platform,
+      "node-arch": process.arch,
       "member-initialized": isInitialized,
       ...memberFields(this.#config, engine),
       ...this.#urls(),

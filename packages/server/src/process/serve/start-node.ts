@@ -4,15 +4,15 @@ import { lockDirectory, nativeError, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { loadNativeLibrary, nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import { LimitsFile } from "../../api/rpc/limits/limits-file.ts";
-import { DirectoryChanged } from "../../boot/join/empty-directory.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
+import { repeatStart } from "../../boot/repeat-start.ts";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.ts";
-import type { RequestOutputs } from "../../operations/diagnostics/request-observer.ts";
 import type { EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
 import type { Config, TlsConfig } from "../../shared/config/config.ts";
 import type { ListenUrl } from "../../shared/config/listen-url.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import { createMetrics, type Metrics } from "../../shared/observe/metrics.ts";
+import { Phase } from "../../shared/observe/phase.ts";
 import { StartError } from "../../shared/start-error.ts";
 import { settleAutoTls } from "../../shared/tls/auto-tls.ts";
 import type { Member } from "../member/member.ts";
@@ -79,33 +79,15 @@ const HTTP_DRAIN_MAX_MS = 1_000;
  * Binds the listeners, starts the member, and serves.
  * @throws StartError saying what failed, with which address or file, and what to do
  */
-export async function startNode(options: NodeOptions): Promise<StartedNode> {
-  for (;;) {
-    try {
-      return await startOnce(options);
-    } catch (error) {
-      const cause = error instanceof StartError ? error.cause : undefined;
-      if (!(cause instanceof DirectoryChanged) || options.signal?.aborted) throw error;
-      options.logger.warn("beginning the start again", { reason: cause.message });
-    }
-  }
-}
-
-async function startOnce(given: NodeOptions): Promise<StartedNode> {
+export async function startNode(given: NodeOptions): Promise<StartedNode> {
   const { logger, disk = { fs: { ...nodeFileSystem, reserveSpace } } } = given;
   requireKoffi();
   const limitsFile = openLimitsFile(given);
-  const chosen = await chooseEngine({ ...given, fs: disk.fs });
-  const { engine } = chosen;
-  const startLog = new StartLog(given.config, logger);
-  await startLog.found(disk.fs);
-  const config = await withGeneratedCertificates(given);
-  const options = { ...given, config };
-  const backup =
-    config.backup &&
-    (await (
-      await import("../../operations/backup/node-backup.ts")
-    ).openBackup(config.backup, logger));
+  let found = await readDirectory(given, disk);
+  const { config } = found;
+  const phase = new Phase({ clock: nodeClock, logger });
+  const options = { ...given, config, phase };
+  const backup = await openBackupIfSet(config, logger);
   const repair = new NodeRepair({
     config,
     archive: backup?.repairSource,
@@ -116,7 +98,6 @@ async function startOnce(given: NodeOptions): Promise<StartedNode> {
   const { clientMemory } = ports;
   const certificates = () => ports.certificates.list();
   let member: Member | undefined;
-  let outputs: RequestOutputs | undefined;
   const budgets = memoryBudgetsOf(sharedMemoryBytes(), config.backend.cacheBytes);
   const metrics: Metrics = createMetrics({
     services: SERVICES,
@@ -124,41 +105,60 @@ async function startOnce(given: NodeOptions): Promise<StartedNode> {
     featureGates: config.featureGates,
     clock: nodeClock,
     families: backup?.families,
-    stats: () => ({ ...(member && statsOf(member)), isServing: Number(ports.servesClients) }),
+    stats: () => ({ ...(member && statsOf(member)), isServing: Number(phase.isServing) }),
     budgets: () => (member === undefined ? [] : budgetUseOf(member, budgets, clientMemory)),
     facts: () => ({
-      ...factsOf(member, { engine: engine.name, repairing: repair.running?.reason }),
+      ...factsOf(member, { engine: found.chosen.engine.name, repairing: repair.running?.reason }),
       certificates: certificates(),
     }),
   });
   const { onFault, onRemoved, signal } = options;
-  try {
-    const { version: nodeVersion, platform, arch: architecture } = process;
-    await startLog.starting(disk.fs, { nodeVersion, platform, architecture }, chosen.label);
-    const parts = { ...disk, engine, metrics, logger, onFault, onRemoved, signal };
-    const hasSpareDescriptors = () => ports.hasSpareDescriptors;
-    outputs = await openRequestOutputs(config.diagnostics, { logger, metrics });
+  const onEmpty = (empty: EmptyMember | undefined) => ports.serveWhileEmpty(empty);
+  const hasSpareDescriptors = () => ports.hasSpareDescriptors;
+  const parts = { ...disk, metrics, phase, logger, onFault, onRemoved, signal, clientMemory };
+  const hosted = { ...backup?.founding, limitsFile, certificates, onEmpty };
+  const start = async (attempt: number): Promise<Member> => {
+    member = undefined;
+    ports.serveWhileStarting(metrics);
+    if (attempt > 0) found = await readDirectory(given, disk);
+    const { chosen, startLog } = found;
+    await startLog.starting(disk.fs, chosen.label);
+    const outputs = await openRequestOutputs(config.diagnostics, { logger, metrics });
     const onOpened = (opened: Member, peerHandler: RequestListener): void => {
       member = opened;
-      member.requests.attach(outputs!);
+      member.requests.attach(outputs);
       backup?.attach(opened);
       opened.peerCheck.watch().catch(onFault);
       ports.serveOpened({ member, metrics }, peerHandler);
     };
-    const memberOptions = memberOptionsOf(config, { ...parts, hasSpareDescriptors, clientMemory });
-    await convertIfNeeded(options, { chosen, memberOptions, ports, repair });
-    const onEmpty = (empty: EmptyMember | undefined) => ports.serveWhileEmpty(empty, metrics);
-    const hosted = { ...memberOptions, ...backup?.founding, limitsFile, certificates, onEmpty };
-    member = await startMember(hosted, onOpened, repair);
-  } catch (error) {
+    try {
+      const { engine } = chosen;
+      const memberOptions = memberOptionsOf(config, { ...parts, engine, hasSpareDescriptors });
+      await convertIfNeeded(options, { chosen, memberOptions, repair });
+      return await startMember({ ...memberOptions, ...hosted }, onOpened, repair);
+    } catch (error) {
+      await outputs.close();
+      throw error;
+    }
+  };
+  member = await repeatStart({ phase, logger, onEmpty }, start).catch((error: unknown) => {
     ports.close();
-    await outputs?.close();
-    if (error instanceof StartError && error.level === "error") throw error;
-    throw new StartError("discovery failed", explained(error, ports, signal), { cause: error });
-  }
+    throw startErrorOf(error, phase, signal);
+  });
   const served = await serveClients({ member, metrics }, ports, options);
-  startLog.serving(hexId(member.id));
-  return { ...running(served, ports), engine: chosen.label, uiUrl: served.ui && ports.uiUrl };
+  found.startLog.serving(hexId(member.id));
+  return { ...running(served, ports), engine: found.chosen.label, uiUrl: served.ui && ports.uiUrl };
+}
+
+/**
+ * Reads what the data directory decides: the engine, and the generated certificates. These keep
+ * their paths when the start begins again, so the bound ports find them.
+ */
+async function readDirectory(given: NodeOptions, { fs }: Pick<MemberOptions, "fs">) {
+  const chosen = await chooseEngine({ ...given, fs });
+  const startLog = new StartLog(given.config, given.logger);
+  await startLog.found(fs);
+  return { chosen, startLog, config: await withGeneratedCertificates(given) };
 }
 
 /** Opens the optional APIs, and hands the client ports to the member. */
@@ -177,6 +177,13 @@ async function serveClients(
   return { member, metrics, v2, ui };
 }
 
+/** The backup's code is loaded only if it is needed. */
+async function openBackupIfSet({ backup }: Config, logger: Logger) {
+  if (backup === undefined) return undefined;
+  const { openBackup } = await import("../../operations/backup/node-backup.ts");
+  return openBackup(backup, logger);
+}
+
 function openLimitsFile({ config, logger }: NodeOptions): LimitsFile | undefined {
   const path = config.limits.limitsPath;
   try {
@@ -193,31 +200,33 @@ async function convertIfNeeded(
   start: {
     readonly chosen: ChosenEngine;
     readonly memberOptions: MemberOptions;
-    readonly ports: NodePorts;
     readonly repair: NodeRepair;
   },
 ): Promise<void> {
   const { config, engines, conversionDisplay: display } = options;
   const { chosen, memberOptions, repair } = start;
   if (chosen.convertFrom === undefined && !chosen.adopts) return;
-  start.ports.serveWhileStarting(memberOptions.metrics, () => "the store is being converted");
+  memberOptions.phase.enter("converting");
   if (chosen.convertFrom === undefined) {
     const { adoptAtStart } = await import("./adopt-at-start.ts");
-    return adoptAtStart(memberOptions, { config, display });
+    await adoptAtStart(memberOptions, { config, display });
+  } else {
+    const { convertAtStart } = await import("./convert-at-start.ts");
+    const stored = chosen.convertFrom;
+    await convertAtStart(memberOptions, { config, stored, engines, display, repair });
   }
-  const { convertAtStart } = await import("./convert-at-start.ts");
-  await convertAtStart(memberOptions, {
-    config,
-    stored: chosen.convertFrom,
-    engines,
-    display,
-    repair,
-  });
+  memberOptions.phase.enter("opening");
 }
 
-function explained(error: unknown, { empty }: NodePorts, signal: AbortSignal | undefined): string {
+function startErrorOf(error: unknown, phase: Phase, signal: AbortSignal | undefined): StartError {
+  if (error instanceof StartError && error.level === "error") return error;
+  return new StartError("discovery failed", explained(error, phase, signal), { cause: error });
+}
+
+function explained(error: unknown, phase: Phase, signal: AbortSignal | undefined): string {
   const message = messageOf(error);
-  if (signal?.aborted && empty !== undefined) return `${message} while it waited: ${empty.reason}`;
+  if (signal?.aborted && phase.name === "searching")
+    return `${message} while it waited: ${phase.reason}`;
   // Plug'n'Play replaces Node's file handles by its own, which can't sync.
   if (process.versions.pnp === undefined || !message.includes("not implemented")) return message;
   return `${message} Yarn's Plug'n'Play can't sync files: set "nodeLinker: node-modules" in .yarnrc.yml`;

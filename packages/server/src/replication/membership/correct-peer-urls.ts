@@ -5,7 +5,7 @@ import { DEFAULT_PEER_URL } from "../../shared/config/settle-urls.ts";
 import type { ReplicationOptions } from "../replication-options.ts";
 import { callerFor } from "./conf-changes.ts";
 import type { JoinParts } from "./join/finish-join.ts";
-import { joinTiming, WaitLog } from "./join/waiting.ts";
+import { joinTiming } from "./join/waiting.ts";
 
 interface Parts extends JoinParts {
   readonly member: ReplicationOptions & { readonly forceNewCluster?: boolean };
@@ -18,8 +18,8 @@ interface Parts extends JoinParts {
  */
 export async function correctPeerUrls(parts: Parts): Promise<void> {
   const { member, consensus, membership, signal } = parts;
-  const { clock, advertisePeerUrls } = member;
-  const log = new WaitLog(member, "waiting to correct this member's peer URLs");
+  const { clock, phase, advertisePeerUrls } = member;
+  phase.enter("checkingUrls");
   // A forced member is sole only once it has applied its WAL.
   while (member.forceNewCluster || isStale(parts)) {
     signal.throwIfAborted();
@@ -32,7 +32,7 @@ export async function correctPeerUrls(parts: Parts): Promise<void> {
       return;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      log.waits(error.message);
+      phase.enter("checkingUrls", error.message);
     }
     await pause(clock, joinTiming.retryMs, signal);
   }

@@ -45,7 +45,7 @@ const table = [
   row("txns", "counter", "etcd_mvcc_txn_total", "Transactions of more than one operation."),
   row("clientReceivedBytes", "counter", "etcd_network_client_grpc_received_bytes_total", "Bytes of messages from clients; JSON messages count with their gRPC size."),
   row("clientSentBytes", "counter", "etcd_network_client_grpc_sent_bytes_total", "Bytes of messages to clients; JSON messages count with their gRPC size."),
-  row("isServing", "gauge", "kvorum_serving", "1 once the member serves clients; 0 while it starts, or waits to join."),
+  row("isServing", "gauge", "kvorum_serving", "1 while the member serves clients; 0 while it starts, waits or stops. /readyz says why."),
   row("hasLeader", "gauge", "etcd_server_has_leader", "1 when a leader is known."),
   row("isLeader", "gauge", "etcd_server_is_leader", "1 when this member leads."),
   row("isLearner", "gauge", "etcd_server_is_learner", "1 when this member is a learner."),

@@ -6,10 +6,10 @@ import type { Consensus } from "../../consensus/consensus.ts";
 import type { ReplicationOptions } from "../../replication-options.ts";
 import { callerFor } from "../conf-changes.ts";
 import type { Membership } from "../membership.ts";
-import { joinTiming, WaitLog } from "./waiting.ts";
+import { joinTiming } from "./waiting.ts";
 
 export interface JoinParts {
-  readonly member: Pick<ReplicationOptions, "clock" | "logger" | "electionTimeoutMs">;
+  readonly member: Pick<ReplicationOptions, "clock" | "phase" | "electionTimeoutMs">;
   readonly cluster: Cluster;
   readonly consensus: Pick<Consensus, "node" | "reads" | "requestTimeoutMs">;
   readonly membership: Membership;
@@ -23,9 +23,8 @@ export interface JoinParts {
  */
 export async function promoteSelf(parts: JoinParts): Promise<void> {
   const { member, cluster, consensus, membership, signal } = parts;
-  const { clock, electionTimeoutMs } = member;
+  const { clock, phase, electionTimeoutMs } = member;
   const self = () => cluster.member(consensus.node.id);
-  const log = new WaitLog(member, "waiting to become a voter");
   while (self()?.isLearner !== false) {
     signal.throwIfAborted();
     try {
@@ -33,10 +32,10 @@ export async function promoteSelf(parts: JoinParts): Promise<void> {
       await consensus.reads.catchUp();
       if (self()?.isLearner && clock.nowMs() - startMs <= electionTimeoutMs)
         return await membership.promoteSelf(callerFor(clock, consensus.requestTimeoutMs));
-      log.waits("it is catching up with the leader");
+      phase.enter("promoting", "it is catching up with the leader");
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      log.waits(error.message);
+      phase.enter("promoting", error.message);
     }
     await pause(clock, joinTiming.retryMs, signal);
   }
@@ -51,13 +50,12 @@ export async function awaitFounders(
   { member, cluster, signal }: JoinParts,
   founderUrls: readonly string[],
 ): Promise<void> {
-  const log = new WaitLog(member, "waiting for most of the members of --join to vote");
   for (;;) {
     signal.throwIfAborted();
     const voting = cluster.voters().flatMap(({ peerUrls }) => peerUrls);
     const missing = founderUrls.filter((url) => !voting.includes(url));
     if (missing.length === 0 || missing.length < founderUrls.length / 2) return;
-    log.waits(`there is no voter at ${missing.join(", ")} yet`);
+    member.phase.enter("awaitingFounders", `there is no voter at ${missing.join(", ")} yet`);
     await pause(member.clock, joinTiming.retryMs, signal);
   }
 }

@@ -33,8 +33,6 @@ export interface SponsorOptions {
   readonly publishedInLog: ReadonlySet<MemberId>;
   /** Pending from a restore until the restored members have elected a leader. */
   readonly jump: { readonly isPending: boolean };
-  /** False until `correctPeerUrls` has run. A joiner might not reach this member before that. */
-  readonly hasCheckedUrls: () => boolean;
   /** Those of this member's note, until it serves. */
   readonly founderUrls: () => readonly string[];
   /** Aborted with an ApiError when this member stops. */
@@ -99,7 +97,8 @@ export class Sponsor implements PeerSponsor {
     if (jump.isPending) return unavailable(JUMP_PENDING);
     const secondVoter = this.#awaitedSecondVoter();
     if (secondVoter === undefined && !(await this.#reachesQuorum())) return unavailable(NO_QUORUM);
-    if (!this.#options.hasCheckedUrls()) return queued(`${member.name} is still starting`);
+    // A joiner might not reach this member until its URLs are checked.
+    if (member.phase.isBefore("promoting")) return queued(`${member.name} is still starting`);
     // The response to an earlier request of the same process was lost.
     if (cluster.member(joiner.id) !== undefined) return this.#admitted(joiner.id);
     if (cluster.isRemoved(joiner.id)) return refused("it was removed meanwhile; start it again");

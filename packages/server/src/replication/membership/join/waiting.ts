@@ -1,6 +1,4 @@
-// How long the steps of a join wait, and how they tell the operator of it.
-import type { Clock } from "@kvorum/base";
-import type { Logger } from "../../../shared/observe/logger.ts";
+// How long the steps of a join wait.
 import { requestTimeoutMsOf } from "../../../shared/timing.ts";
 import { peerLimits } from "../../peer/limits.ts";
 
@@ -18,29 +16,4 @@ export const joinTiming = {
    * ten times a second, but its last dial may first have to time out.
    */
   quietMs: ({ electionTimeoutMs }: Timing) => peerLimits.dialTimeoutBaseMs + 3 * electionTimeoutMs,
-  /** A wait that lasts this long is logged as a warning, and then again at this interval. */
-  reminderMs: 10_000,
 } as const;
-
-/** Logs why a step waits: once for each new reason, and as a warning while the wait lasts. */
-export class WaitLog {
-  readonly #options: { readonly clock: Clock; readonly logger: Logger };
-  readonly #message: string;
-  #reason = "";
-  #remindedMs: number;
-
-  constructor(options: { readonly clock: Clock; readonly logger: Logger }, message: string) {
-    this.#options = options;
-    this.#message = message;
-    this.#remindedMs = options.clock.nowMs();
-  }
-
-  waits(reason: string): void {
-    const { clock, logger } = this.#options;
-    const isDue = clock.nowMs() - this.#remindedMs >= joinTiming.reminderMs;
-    if (isDue) this.#remindedMs = clock.nowMs();
-    if (isDue || reason !== this.#reason)
-      logger[isDue ? "warn" : "info"](this.#message, { reason });
-    this.#reason = reason;
-  }
-}

@@ -46,6 +46,11 @@ export class StartingHandler {
     this.#waiting.clear();
   }
 
+  /** Requests wait again, since the start begins anew. */
+  takeBack(): void {
+    this.#started = undefined;
+  }
+
   #receive(request: IncomingMessage, response: ServerResponse): void {
     // A donor that goes away is noticed where its bytes are read.
     request.on("error", () => {});

@@ -1,6 +1,6 @@
-// Called when a member's start has failed to open its store. If the store is corrupt or lost, it is
-// replaced and opened again. Meanwhile the member runs no Raft and serves no clients, so its cluster
-// sees it as down.
+// Opens a member's store at its start. If the store is corrupt or lost, it is replaced, and the start
+// begins again. Meanwhile the member runs no Raft and serves no clients, so its cluster sees it as
+// down.
 
 import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.ts";
@@ -10,6 +10,8 @@ import { dataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { StorageError } from "../../data-dir/storage-error.ts";
 import { listOldStores } from "../../data-dir/stores/old-stores.ts";
 import type { DonationInbox } from "../../replication/peer/http/handlers/repair-handlers.ts";
+import { publicReason } from "../../shared/observe/repair-metrics.ts";
+import { StartAgain } from "../../shared/start-error.ts";
 import { installContext } from "../../state-machine/store/install-snapshot.ts";
 import { repairLimits } from "./limits.ts";
 import { openWalForRepair } from "./open-wal.ts";
@@ -42,36 +44,31 @@ export interface RunningRepair {
   readonly inbox: DonationInbox;
 }
 
-export interface Reopening<Opened> {
+export interface Opening<Opened> {
   readonly options: MemberOptions;
   readonly host: RepairHost;
-  /** The step that has failed. It locks the data directory itself. */
+  /** The step that opens the store. It locks the data directory itself. */
   readonly open: () => Promise<Opened>;
 }
 
 /**
- * With `autoRepair`, replaces a store that is proven corrupt or lost, and opens the new one. It
+ * Returns what `open` does. With `autoRepair`, replaces a store that is proven corrupt or lost. It
  * waits for as long as a source may still appear, just as a member waits for a quorum.
- * @param failure what `open` has thrown
- * @throws errors of `open` that no repair helps; RepairError "REFUSED", whose cause is the store's
+ * @throws StartAgain after a repair; errors of `open` that no repair helps; RepairError "REFUSED",
+ *   whose cause is the store's
  */
-export async function repairAndReopen<Opened>(
-  failure: unknown,
-  { options, host, open }: Reopening<Opened>,
-): Promise<Opened> {
-  // The limit on repairs ends this loop if each new store is corrupt again.
-  for (let error = failure; ;) {
-    try {
-      return await reopenToConfirm(options, error, open);
-    } catch (confirmed) {
-      if (codeOf(confirmed) === "NO_SPACE") throw await namingOldStores(options, confirmed);
-      await repair(options, host, confirmed);
-    }
-    try {
-      return await open();
-    } catch (next) {
-      error = next;
-    }
+export async function openOrRepair<Opened>({
+  options,
+  host,
+  open,
+}: Opening<Opened>): Promise<Opened> {
+  try {
+    return await open().catch((error: unknown) => reopenToConfirm(options, error, open));
+  } catch (confirmed) {
+    if (codeOf(confirmed) === "NO_SPACE") throw await namingOldStores(options, confirmed);
+    await repair(options, host, confirmed);
+    // The limit on repairs ends these starts if each new store is corrupt again.
+    throw new StartAgain("the store was repaired");
   }
 }
 
@@ -125,6 +122,8 @@ class StartRepair {
     const startMs = clock.nowMs();
     const fields = { path: dataDir.engineDirectory, error: this.#reason };
     logger.error("the store is corrupt; repairing it", fields);
+    const why = publicReason(this.#reason);
+    options.phase.enter("repairing", () => `the store is being repaired (${why}): ${this.#status}`);
     this.#show();
     const timer = clock.every(repairLimits.progressMs, () => {
       if (this.#isTransferring) logger.info("repair in progress", { status: this.#status });
