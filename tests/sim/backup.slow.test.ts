@@ -11,11 +11,13 @@ import {
 import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { OfflineStore } from "@kvorum/server/backup";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
 import type { MemberParts } from "../../packages/server/src/boot/open-member.ts";
 import { MemberSource } from "../../packages/server/src/operations/backup/member-source.ts";
 import { peersOf } from "../../packages/server/src/operations/backup/node-backup.ts";
 import { stageRestore } from "../../packages/server/src/operations/backup/stage-restore.ts";
+import { diskLimits } from "../../packages/server/src/operations/space/limits.ts";
 import type { Member } from "../../packages/server/src/process/member/member.ts";
 import { proposeOnce } from "../../packages/server/src/replication/consensus/proposals/propose-once.ts";
 import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
@@ -27,8 +29,9 @@ import { PATHS, SimulatedMember } from "../support/simulated-member.ts";
 
 const BACKLOG_BYTES = 20 * 16_384;
 
-async function backedUpMember() {
-  const machine = new SimulatedMember(createPrng(1), { walsMax: 1, commitIntervalMs: 200 });
+async function backedUpMember(options: Partial<MemberOptions> = {}) {
+  const flags = { walsMax: 1, commitIntervalMs: 200, ...options };
+  const machine = new SimulatedMember(createPrng(1), flags);
   const target = new MemoryTarget();
   const warnings: string[] = [];
   const logger = { info() {}, warn: (message: string) => warnings.push(message) };
@@ -136,6 +139,28 @@ test("beyond its bound the backlog is dropped, writes go on, and a base follows 
     { firstRevision: 1 },
     { firstRevision: 401, lastRevision: 411, timeline: ranges[0]!.timeline },
   ]);
+});
+
+test("segments that are cut early count with their real size", async () => {
+  const { walSegments, segmentBytesMin } = diskLimits;
+  Object.assign(diskLimits, { walSegments: 1e9, segmentBytesMin: 16_384 });
+  onTestFinished(() => void Object.assign(diskLimits, { walSegments, segmentBytesMin }));
+  const member = await backedUpMember({ walSegmentBytes: BACKLOG_BYTES, quotaBytes: 1e9 });
+  await member.archived();
+  member.target.isDown = true;
+  await member.write(15);
+  member.target.isDown = false;
+  await member.archived();
+  expect(member.warnings.join()).not.toContain("the backup has a gap");
+});
+
+test("on a small disk a purge keeps no backlog, however late the archiver is", async () => {
+  const late = vi.spyOn(MemberSource.prototype, "retain").mockResolvedValue();
+  onTestFinished(() => late.mockRestore());
+  const member = await backedUpMember();
+  member.machine.fileSystem.setCapacity(100_000_000);
+  await member.write(15);
+  expect(await member.walSegments()).toBeLessThan(8);
 });
 
 test("a restore takes no disk space beside its store, and replaces one that was staged", async () => {

@@ -61,8 +61,8 @@ interface Batch {
  * of many small appends.
  */
 export class Wal {
-  /** `purge` keeps the segments from this sequence number on, even if they are released. */
-  retainedSequence = Number.POSITIVE_INFINITY;
+  /** Each purge asks it from which sequence number on the segments stay, even if released. */
+  retainedSequence: (() => Promise<number>) | undefined;
   /** A segment is cut at this size if that is less than the usual one. */
   segmentBytesMax = Number.POSITIVE_INFINITY;
   readonly #options: WalOptions;
@@ -274,14 +274,14 @@ export class Wal {
 
   async #purge(maxWals: number, isBehind: () => boolean): Promise<string[]> {
     const { fs, directory, clock } = this.#options;
-    const isFree = (name: string) => {
-      const segment = parseSegmentName(name);
-      const keptFrom = Math.min(this.#held[0]!.sequence, this.retainedSequence);
-      return segment !== undefined && segment.sequence < keptFrom;
-    };
     const skipsPauses = () => this.#closing !== undefined;
     const files = { fs, directory, suffix: ".wal", keep: maxWals };
     try {
+      const retained = (await this.retainedSequence?.()) ?? Number.POSITIVE_INFINITY;
+      const isFree = (name: string) => {
+        const keptFrom = Math.min(this.#held[0]!.sequence, retained);
+        return (parseSegmentName(name)?.sequence ?? keptFrom) < keptFrom;
+      };
       return await purgeOldest({ ...files, isFree, clock, skipsPauses, isBehind });
     } catch (cause) {
       throw fromSystemError(cause, "purge segments in", directory);

@@ -77,10 +77,10 @@ test("has nothing before a snapshot that is installed while it runs, or a purge"
   for (const entry of log.slice(40)) entries.applied(entry);
   expect(await entries.read(30, 30)).toBeUndefined();
   wal.releaseTo(230);
-  wal.retainedSequence = 0;
+  wal.retainedSequence = async () => 0;
   await wal.purge(1);
   expect(await readAll(entries, 41, 50)).toEqual(texts(log.slice(40, 50)));
-  wal.retainedSequence = Number.POSITIVE_INFINITY;
+  wal.retainedSequence = undefined;
   await wal.purge(1);
   expect(await entries.read(51, 60)).toBeUndefined();
   await wal.close();

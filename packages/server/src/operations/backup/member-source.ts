@@ -19,7 +19,6 @@ import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
 import type { MemberParts } from "../../boot/open-member.ts";
-import { SEGMENT_BYTES } from "../../data-dir/limits.ts";
 import { endWith } from "../../data-dir/snapshot/end-with.ts";
 import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.ts";
 import { sendStore } from "../../data-dir/snapshot/send-store.ts";
@@ -73,7 +72,8 @@ export class MemberSource implements BackupSource {
    * Collects the applied states while a base waits for its view. One of them is the view's state.
    */
   #passed: AppliedState[] | undefined;
-  #retainedFor = "";
+  /** The first entry that the archive may still need. */
+  #retainedIndex: LogIndex = 0;
   #basesOpened = 0;
 
   constructor(member: BackedUpMember, parts: MemberParts, backlogBytesMax: number) {
@@ -89,7 +89,7 @@ export class MemberSource implements BackupSource {
       minLeaseTtlSeconds: minLeaseTtlSecondsOf(options),
       persistsLeaseCheckpoints: options.leaseCheckpoints?.persist ?? false,
     };
-    disk.log.wal.retainedSequence = 0;
+    disk.log.wal.retainedSequence = () => this.#oldestRetainedSequence();
   }
 
   /** Call just before each entry is applied. */
@@ -138,18 +138,7 @@ export class MemberSource implements BackupSource {
   }
 
   async retain(index: LogIndex): Promise<void> {
-    const { options, disk } = this.#parts;
-    const { fs, walSegmentBytes = SEGMENT_BYTES } = options;
-    const { walDirectory } = disk.dataDir;
-    const request = `${index} ${this.#lastProposal}`;
-    if (request === this.#retainedFor) return;
-    const segments = await listSegments(fs, walDirectory);
-    const wanted = segments.findLast((segment) => segment.index <= index)?.sequence ?? 0;
-    const freeBytes = (await fs.freeBytes?.(walDirectory)) ?? Number.POSITIVE_INFINITY;
-    const bytesMax = freeBytes < memberBackupLimits.freeBytesMin ? 0 : this.#backlogBytesMax;
-    const oldestAllowed = segments.at(-1)!.sequence - Math.floor(bytesMax / walSegmentBytes);
-    disk.log.wal.retainedSequence = Math.max(wanted, oldestAllowed);
-    this.#retainedFor = request;
+    this.#retainedIndex = index;
   }
 
   timeOf(revision: MainRevision): number | undefined {
@@ -198,6 +187,26 @@ export class MemberSource implements BackupSource {
       recycle: (chunk) => memory.give(chunk),
       close: async () => void (await chunks.return()),
     };
+  }
+
+  /**
+   * The oldest WAL segment of the backlog. Sizes are read from the files, because a small disk or
+   * quota cuts segments early. A purge asks at its start, since a burst of writes can fill a small
+   * disk between two ticks of the archiver.
+   */
+  async #oldestRetainedSequence(): Promise<number> {
+    const { fs } = this.#parts.options;
+    const { walDirectory } = this.#parts.disk.dataDir;
+    const freeBytes = (await fs.freeBytes?.(walDirectory)) ?? Number.POSITIVE_INFINITY;
+    const segments = await listSegments(fs, walDirectory);
+    // The last segment doesn't count, since it may be preallocated.
+    let oldest = segments.pop()!;
+    let leftBytes = freeBytes < memberBackupLimits.freeBytesMin ? 0 : this.#backlogBytesMax;
+    while (leftBytes > 0 && oldest.index > this.#retainedIndex && segments.length > 0) {
+      oldest = segments.pop()!;
+      leftBytes -= (await fs.stat(join(walDirectory, oldest.name)))?.sizeBytes ?? 0;
+    }
+    return oldest.sequence;
   }
 
   #notePassed(passed: AppliedState[]): void {
