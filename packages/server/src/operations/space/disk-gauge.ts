@@ -41,6 +41,8 @@ export interface StoreOnDisk {
 export class DiskGauge {
   /** How large the store may be, so that a copy of it still fits. */
   storeBytesMax = Infinity;
+  /** How many bytes of unapplied entries a follower may take. */
+  unappliedBytesMax = Infinity;
   readonly #options: DiskGaugeOptions;
   /** The free space beyond the reserve, at the last measurement. */
   #spareBytes = Infinity;
@@ -95,6 +97,7 @@ export class DiskGauge {
     const bound = walBound(sizes, { freeBytes: walFreeBytes, quotaBytes });
     this.#measured.writtenBytes = writtenBytes;
     this.#segmentBytes = bound.segmentBytes;
+    this.unappliedBytesMax = diskLimits.unappliedShare * walFreeBytes;
     // A start copies the last segment.
     const fixedBytes = diskLimits.reserveBytesMin + bound.segmentBytes;
     this.#spareBytes = Math.min(walFreeBytes, freeBytes - (store ? reserveOf(store) : 0));

@@ -42,6 +42,8 @@ export const diskLimits = {
   walDiskShare: 1 / 4,
   /** Otherwise it may be as large as the quota, or this large. */
   walBytesMin: 256_000_000,
+  /** A follower's unapplied entries take at most this fraction of the free space. */
+  unappliedShare: 1 / 8,
   /** Segments are cut early, so that this many fit into the WAL's bound, but not below this size. */
   walSegments: 8,
   segmentBytesMin: 256 * 1024,

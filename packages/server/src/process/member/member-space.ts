@@ -74,6 +74,9 @@ export class MemberSpace implements QuotaRules {
     });
     const timer = clock.every(spaceLimits.lookEveryMs, () => this.#look());
     signal.addEventListener("abort", () => timer.clear());
+    // A leader may send more than the disk holds before the first measurement.
+    consensus.renewAppendBudget(0);
+    this.#paceAppends().catch(options.onFault);
   }
 
   /** Call it once the member is ready. */
@@ -153,10 +156,16 @@ export class MemberSpace implements QuotaRules {
     if (!this.#stopping.signal.aborted) this.#disk.look().catch(this.#parts.options.onFault);
   }
 
+  async #paceAppends(): Promise<void> {
+    await this.#disk.look();
+    if (this.#stopping.signal.aborted) return;
+    this.#wiring.consensus.renewAppendBudget(this.#disk.unappliedBytesMax);
+  }
+
   #look(): void {
     const { onFault } = this.#parts.options;
     const { quota, maintenance } = this.#wiring;
-    this.#measureDisk();
+    this.#paceAppends().catch(onFault);
     const space = this.#gauge.read();
     // Between the disk's capacity and its reserve a store may stay for good, and reuse its pages.
     const isWorthwhile =

@@ -165,6 +165,12 @@ export class Consensus {
     this.#loop.wake();
   }
 
+  /** Sets how many bytes of unapplied entries this member takes as a follower. Call it often. */
+  renewAppendBudget(bytesMax: number): void {
+    if (this.#hasLostEntries) return;
+    if (this.#arriving.renewBudget(bytesMax)) this.#loop.wake();
+  }
+
   /** Call after changing the core: schedules the Ready loop for the next turn. */
   wake(): void {
     this.#loop.wake();

@@ -49,8 +49,11 @@ function follower(bytesMax = 1_000 * ENTRY_BYTES) {
     snapshot: () => undefined,
   });
   const early = new EarlyAppends(node, bytesMax);
-  const responses = () =>
-    node.ready().messagesAfterSync.map(({ index, reject }) => (reject ? `no ${index}` : index));
+  const responses = () => {
+    const ready = node.ready();
+    node.saved(ready);
+    return ready.messagesAfterSync.map(({ index, reject }) => (reject ? `no ${index}` : index));
+  };
   const receive = (...indexes: number[]) => {
     for (const index of indexes) early.step(append(index));
     return responses();
@@ -110,4 +113,28 @@ test("a new leader that looks for the end of the log gets a response at once", (
   expect(responses()).toEqual(["no 8", 0]);
   early.step(append(8, 2));
   expect([responses(), tick(earlyAppendTicks)]).toEqual([["no 7"], []]);
+});
+
+/** Two entries fit, and the third spends the budget. */
+const BUDGET_BYTES = 2 * (ENTRY_BYTES + serverLimits.entryOverheadBytes);
+
+test("appends beyond the budget are held, unrefused, until earlier ones are applied", () => {
+  const { node, early, responses, tick } = follower();
+  early.renewBudget(BUDGET_BYTES);
+  for (let index = 2; index <= 9; index++) early.step({ ...append(index), commit: 9 });
+  expect([responses(), tick(2 * earlyAppendTicks)]).toEqual([[4], []]);
+  node.applied(3);
+  expect([early.renewBudget(BUDGET_BYTES), node.lastIndex]).toEqual([false, 4]);
+  node.applied(4);
+  expect([early.renewBudget(BUDGET_BYTES), responses()]).toEqual([true, [7]]);
+});
+
+test("uncommitted entries don't hold up the entry that would commit them", () => {
+  const { early, responses, receive } = follower();
+  early.renewBudget(0);
+  expect(receive(2, 3, 4)).toEqual([2]);
+  for (const index of [3, 4]) {
+    early.renewBudget(0);
+    expect(responses()).toEqual([index]);
+  }
 });

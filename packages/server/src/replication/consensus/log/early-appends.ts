@@ -1,11 +1,16 @@
 import { type Message, MessageType, payloadBytes, type RawNode } from "@kvorum/raft";
 import { serverLimits } from "../../../shared/limits.ts";
+import { AppendBudget } from "./append-budget.ts";
 
-type Follower = Pick<RawNode, "step" | "term" | "lastIndex" | "termAt">;
+type Follower = Pick<
+  RawNode,
+  "step" | "term" | "lastIndex" | "termAt" | "appliedIndex" | "committedIndex"
+>;
 
 /**
  * Passes other members' messages to the core. An append that arrives out of order is held until the
- * log reaches it; Raft tolerates delayed messages.
+ * log reaches it; Raft tolerates delayed messages. Appends are also held while the `AppendBudget`
+ * is spent. The leader then gets no acknowledgement, and its flow control pauses it.
  *
  * A leader of etcd 3.7 before 3.7.3 sends each batch in reverse order (`processMessages` in its
  * etcdserver/raft.go). Each rejection makes it resend everything, so a follower that is far behind
@@ -14,6 +19,7 @@ type Follower = Pick<RawNode, "step" | "term" | "lastIndex" | "termAt">;
 export class EarlyAppends {
   readonly #node: Follower;
   readonly #bytesMax: number;
+  readonly #budget: AppendBudget;
   /** Appends from one leader, by descending index: the next one needed is last. */
   readonly #kept: Message[] = [];
   #bytes = 0;
@@ -24,31 +30,47 @@ export class EarlyAppends {
   constructor(node: Follower, bytesMax: number) {
     this.#node = node;
     this.#bytesMax = bytesMax;
+    this.#budget = new AppendBudget(node);
   }
 
   step(message: Message): void {
     const node = this.#node;
     const kept = this.#kept;
     const { lastIndex } = node;
-    if (this.#isEarly(message)) this.#keep(message);
-    else node.step(message);
+    if (this.#mustWait(message)) this.#keep(message);
+    else this.#pass(message);
     if (kept.length === 0) return;
     if (node.lastIndex > lastIndex) this.#ticks = 0;
-    while (kept.length > 0 && !this.#isEarly(kept.at(-1)!)) this.#stepNext();
+    this.#stepHeld();
+  }
+
+  /** See `AppendBudget.renew`. @returns whether the core has got a message */
+  renewBudget(bytesMax: number): boolean {
+    const heldCount = this.#kept.length;
+    this.#budget.renew(bytesMax);
+    this.#stepHeld();
+    return this.#kept.length < heldCount;
   }
 
   /** After a few ticks the missing appends count as lost; the core's rejection tells the leader. */
   tick(): void {
-    if (this.#kept.length === 0 || ++this.#ticks < serverLimits.earlyAppendTicks) return;
+    if (this.#kept.length === 0 || this.#budget.isSpent) return;
+    if (++this.#ticks < serverLimits.earlyAppendTicks) return;
     this.#ticks = 0;
     this.#stepNext();
   }
 
+  #mustWait(message: Message): boolean {
+    const { type, index, entries } = message;
+    if (type !== MessageType.App) return false;
+    if (this.#budget.isSpent && index + entries.length > this.#node.lastIndex) return true;
+    return this.#isEarly(message);
+  }
+
   /** A leader with no entry in this log yet is probing for its end, and gets a response at once. */
-  #isEarly({ type, term, index }: Message): boolean {
+  #isEarly({ term, index }: Message): boolean {
     const node = this.#node;
-    if (type !== MessageType.App || index <= node.lastIndex) return false;
-    return term === node.term && term === node.termAt(node.lastIndex);
+    return index > node.lastIndex && term === node.term && term === node.termAt(node.lastIndex);
   }
 
   /** Holds a message. When over a limit, drops the messages that would be needed last. */
@@ -64,9 +86,20 @@ export class EarlyAppends {
     }
   }
 
+  #stepHeld(): void {
+    while (this.#kept.length > 0 && !this.#mustWait(this.#kept.at(-1)!)) this.#stepNext();
+  }
+
   #stepNext(): void {
     const next = this.#kept.pop()!;
     this.#bytes -= payloadBytes(next.entries);
-    this.#node.step(next);
+    this.#pass(next);
+  }
+
+  #pass(message: Message): void {
+    const { lastIndex } = this.#node;
+    this.#node.step(message);
+    const isTaken = message.type === MessageType.App && this.#node.lastIndex !== lastIndex;
+    if (isTaken) this.#budget.took(message.entries);
   }
 }
