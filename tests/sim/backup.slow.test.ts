@@ -174,7 +174,11 @@ test("a restore takes no disk space beside its store, and replaces one that was 
   const { archive } = reading(member.target);
   const self = { id: 1n, name: "a", peerUrls: ["http://a"], isLearner: false, clientUrls: [] };
   const staging = {
-    ...{ fs, archive, clock: nodeClock, logger: recordingLogger(), dataDir: PATHS },
+    fs,
+    archive,
+    clock: nodeClock,
+    logger: recordingLogger(),
+    dataDir: PATHS,
     engine: stores.engineOf(fs, queueMicrotask),
     cluster: { id: 2n, self: self.id, members: [self] },
     signal: new AbortController().signal,
