@@ -106,6 +106,18 @@ test("what adds nothing passes above the limit, and a transaction is judged whol
   expect(await http("DELETE", "/v2/keys/old")).toBe("ok");
 });
 
+test.each([
+  ["prefixes:\n  /v2/: { bytes: 100kB }", {}],
+  ["prefixes:\n  /: { keys: 10 }", {}],
+  ["", { "quota-backend-bytes": 2_000_000 }],
+])("past changes of the v2 API fill neither %j nor %j", async (limits, flags) => {
+  const { client, http } = await start(limits, flags);
+  const body = new URLSearchParams({ value: "x".repeat(10_000) });
+  for (let i = 0; i < 12; i++) expect(await http("PUT", "/v2/keys/k", body)).toBe("ok");
+  expect(await liveBytes(client, "/v2/events/")).toBeLessThan(125_000);
+  expect(await http("GET", "/v2/keys/k?wait=true&waitIndex=1")).toBe("ok");
+});
+
 test("writes in flight count, nested prefixes all apply, and a lease's end frees its keys", async () => {
   const { client } = await start("prefixes:\n  /a/: { bytes: 10kB }\n  /a/b/: { keys: 3 }");
   const { ID } = await client.lease.grant(600);

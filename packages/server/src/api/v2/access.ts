@@ -16,6 +16,8 @@ export interface V2Access {
   readonly lastJump: number;
   /** Whether the audit log records each transaction with its client. */
   readonly isAudited: boolean;
+  /** The most that the keys under a prefix may take, by the quota and the limits file. */
+  capacityOf(prefix: string): { readonly bytes: number; readonly keys: number };
   /** All of these reject with an ApiError. */
   range(request: Partial<etcdserverpb.RangeRequest>): Promise<etcdserverpb.RangeResponse>;
   /**

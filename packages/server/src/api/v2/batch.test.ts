@@ -157,3 +157,31 @@ test.each([1, 2, 3])("batches equal changes made one by one, seed %i", async (se
   for (const txn of cluster.written) validateTxn(txn, 128);
   expect(cluster.written.length).toBeLessThan(model.index / 1.5);
 });
+
+test.each([
+  { bytes: Infinity, keys: Infinity, kept: v2Limits.historyEvents },
+  { bytes: 3.5 * 20 * 1_100, keys: Infinity, kept: 4 },
+  { bytes: Infinity, keys: 100, kept: 6 },
+  { bytes: 0, keys: 0, kept: 1 },
+])("with $bytes bytes and $keys keys, the newest $kept events stay", async ({ kept, ...limit }) => {
+  const cluster = new FarCluster(2);
+  const [unlimited, limited] = [cluster.member("leader"), cluster.member("follower", {}, limit)];
+  await cluster.clock.run(0);
+  const send = async (member: Changes, requests: KeyRequest[]) => {
+    const made = Promise.all(requests.map((request) => member.make(request, CONNECTED)));
+    await cluster.clock.run(1_000);
+    await made;
+  };
+  // The first member leaves all events behind, and the keys of the next ones wrap around.
+  const before = v2Limits.historyEvents - 10;
+  await send(unlimited, setsOf(before));
+  for (let index = before + 1; index < before + 20; index++) {
+    await send(limited, [requestOf(`/large${index}`, { value: "x".repeat(1_000) })]);
+    // Until then, some of the small events fit too.
+    if (index <= before + 4) continue;
+    const length = Math.min(kept, index);
+    const newest = Array.from({ length }, (_, at) => index + 1 - length + at);
+    expect(cluster.storedEvents()).toEqual(newest);
+  }
+  for (const txn of cluster.written) validateTxn(txn, 128);
+});

@@ -2,7 +2,7 @@ import type { etcdserverpb } from "@kvorum/api";
 import type { V2Event } from "./event.ts";
 import type { Basis } from "./key-change.ts";
 import { v2Limits } from "./limits.ts";
-import { operationsOf, txnOf } from "./records.ts";
+import { operationsOf, trimmingOf, txnOf } from "./records.ts";
 import { effectsOf, heapBytesOf } from "./tree.ts";
 
 /** What one transaction may hold. */
@@ -17,7 +17,7 @@ export interface BatchLimits {
 
 /** Besides its changes, a transaction puts the index and has one operation for `Fairness`. */
 const FRAME_OPS = 2;
-/** An upper bound for those, the comparison, the failure branch and the proposal's header. */
+/** An upper bound for those, the trimming, the comparison, the failure branch and the proposal's header. */
 const FRAME_BYTES = 512;
 /** An upper bound for the tags and lengths of one operation. */
 const OPERATION_BYTES = 24;
@@ -30,6 +30,7 @@ export class Batch {
   readonly events: V2Event[] = [];
   readonly #start: Basis;
   readonly #limits: BatchLimits;
+  readonly #firstKeptIndex: number;
   readonly #operations: etcdserverpb.RequestOp[] = [];
   /** The paths of the nodes that the events put or remove. */
   readonly #written = new Set<string>();
@@ -39,8 +40,10 @@ export class Batch {
   /** An upper bound, since it ignores what the events free. */
   #addedHeapBytes = 0;
 
-  constructor(start: Basis, limits: BatchLimits) {
+  /** @param keptEvents how many of the earlier events stay in the store */
+  constructor(start: Basis, limits: BatchLimits, keptEvents: number) {
     this.#start = start;
+    this.#firstKeptIndex = start.index + 1 - keptEvents;
     this.#limits = limits;
   }
 
@@ -53,7 +56,10 @@ export class Batch {
   /** @param lastJump as in `V2Access` */
   txn(lastJump: number): etcdserverpb.TxnRequest {
     const index = { before: this.#start.index, after: this.basis.index, lastJump };
-    return txnOf(index, this.#operations);
+    // A change that needs all operations leaves the trimming to the next one.
+    const spareOps = Math.max(0, this.#limits.txnOpsMax - FRAME_OPS - this.#operations.length);
+    const trimming = this.#trimmingAt(index.after).slice(0, spareOps);
+    return txnOf(index, [...trimming, ...this.#operations]);
   }
 
   /** Whether an event writes `path`, a directory that contains it, or a node inside it. */
@@ -88,15 +94,20 @@ export class Batch {
     return true;
   }
 
+  #trimmingAt(lastIndex: number): etcdserverpb.RequestOp[] {
+    return trimmingOf({ start: this.#firstKeptIndex, end: lastIndex + 1 });
+  }
+
   #fits(operations: readonly etcdserverpb.RequestOp[], bytes: number): boolean {
     const { txnOpsMax, requestBytesMax, keysBytesMax } = this.#limits;
     const { heapBytes } = this.#start.tree;
     // The next change must be decided on a tree that shows that the memory is full.
     const fillsMemory =
       heapBytes < keysBytesMax && heapBytes + this.#addedHeapBytes >= keysBytesMax;
+    const frameOps = FRAME_OPS + this.#trimmingAt(this.basis.index + 1).length;
     return (
       !fillsMemory &&
-      FRAME_OPS + this.#operations.length + operations.length <= txnOpsMax &&
+      frameOps + this.#operations.length + operations.length <= txnOpsMax &&
       this.#bytes + bytes <= Math.min(requestBytesMax, v2Limits.batchBytesMax)
     );
   }

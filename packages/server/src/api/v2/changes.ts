@@ -216,7 +216,7 @@ export class Changes {
     for (let attempt = 1; ;) {
       if (this.#isStopped) throw apiError("stopped");
       const { basis } = replica;
-      const batch = new Batch(basis, this.#limits);
+      const batch = new Batch(basis, this.#limits, replica.eventsToKeep());
       const { access, waiter, hasRefusals } = fill(batch);
       const { events } = batch;
       if (events.length === 0) {

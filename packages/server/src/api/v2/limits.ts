@@ -3,6 +3,10 @@ export const v2Limits = {
   historyEvents: 1_000,
   /** The same in characters of their keys and values, which are on the heap. Source: a choice. */
   historyCharactersMax: 16_000_000,
+  /** The same in bytes of their records, which a start reads. Source: as in memory. */
+  storedEventsBytesMax: 16_000_000,
+  /** The most that those records take of the quota, or of a prefix's limit. Source: a choice. */
+  storedEventsFraction: 1 / 20,
   /** Changes from this member's clients that may be queued; more are refused. */
   changesWaitingMax: 10_000,
   /** Changes or expiries in one transaction. Source: each takes three of its 128 operations. */

@@ -12,7 +12,7 @@ import { type Effects, Tree, type V2Node } from "./tree.ts";
  *  /v2/nodes/a/b     {"createdIndex":4,"modifiedIndex":7,"expiration":"2030-01-01T00:00:00Z"}
  *  /v2/nodes/a       {"dir":true,"createdIndex":4,"modifiedIndex":4}
  *  /v2/index         the index of the last change
- *  /v2/events/007    the newest change whose index ends with these digits
+ *  /v2/events/007    the newest change whose index ends with these digits, unless trimmed
  *  /v2/waiting       put by a member that waits for its turn (fairness.ts)
  * ```
  *
@@ -51,6 +51,14 @@ export function txnOf(
 /** Where the change with this index is stored, until a later one takes its place. */
 export function eventKeyOf(index: number): string {
   return EVENTS + String(index % v2Limits.historyEvents).padStart(3, "0");
+}
+
+/** The deletions that leave only the records of the events with the indexes `[start, end)`. */
+export function trimmingOf({ start, end }: Record<"start" | "end", number>) {
+  if (start <= 1 || end - start >= v2Limits.historyEvents) return [];
+  const [after, first] = [eventKeyOf(end), eventKeyOf(start)];
+  if (after < first) return [deletionOf(after, utf8(first))];
+  return [deletionOf(after, prefixEnd(utf8(EVENTS))), deletionOf(EVENTS, utf8(first))];
 }
 
 /** The index by the result of a range over `INDEX`. @param lastJump as in `V2Access` */
@@ -138,7 +146,8 @@ function putsOf(node: V2Node): etcdserverpb.RequestOp[] {
 function removalOf({ path, children }: V2Node): etcdserverpb.RequestOp[] {
   return [KEYS, NODES].flatMap((folder) => {
     const own = deletionOf(folder + path);
-    return children === undefined ? [own] : [own, deletionOf(`${folder}${path}/`, true)];
+    const inside = `${folder}${path}/`;
+    return children === undefined ? [own] : [own, deletionOf(inside, prefixEnd(utf8(inside)))];
   });
 }
 
@@ -163,11 +172,9 @@ export function putOf(key: string, value: string): etcdserverpb.RequestOp {
   return { request: { $case: "requestPut", value: put } };
 }
 
-export function deletionOf(key: string, isPrefix = false): etcdserverpb.RequestOp {
-  const start = utf8(key);
-  const rangeEnd = isPrefix ? prefixEnd(start) : NO_BYTES;
+export function deletionOf(key: string, rangeEnd: Uint8Array = NO_BYTES): etcdserverpb.RequestOp {
   return {
-    request: { $case: "requestDeleteRange", value: { key: start, rangeEnd, prevKv: false } },
+    request: { $case: "requestDeleteRange", value: { key: utf8(key), rangeEnd, prevKv: false } },
   };
 }
 

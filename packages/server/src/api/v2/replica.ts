@@ -31,6 +31,8 @@ export class Replica {
   readonly watchers = new Watchers();
   readonly #options: ReplicaOptions;
   #content = new Content();
+  /** The sizes of the newest events' records, oldest first. */
+  #eventBytes: number[] = [];
   #isLoaded = false;
   /** Ends the watch of the store. */
   #watch = new AbortController();
@@ -49,6 +51,20 @@ export class Replica {
   get basis(): Basis {
     const { tree, index } = this.#content;
     return { tree, index, nowMs: this.#options.clock.wallMs() };
+  }
+
+  /**
+   * How many of the newest events the next transaction leaves in the store. An event holds a key's
+   * old and new value, so a thousand of them could fill the quota or a limited prefix.
+   */
+  eventsToKeep(): number {
+    const { storedEventsBytesMax, storedEventsFraction } = v2Limits;
+    const { bytes, keys } = this.#options.access.capacityOf(EVENTS);
+    let leftBytes = Math.min(storedEventsBytesMax, bytes * storedEventsFraction);
+    const sizes = this.#eventBytes;
+    let first = sizes.length;
+    while (first > 0 && sizes[first - 1]! <= leftBytes) leftBytes -= sizes[--first]!;
+    return Math.min(sizes.length - first, Math.floor(keys * storedEventsFraction));
   }
 
   stop(): void {
@@ -150,27 +166,30 @@ export class Replica {
       if (!more) break;
       key = Buffer.concat([kvs.at(-1)!.key, Buffer.alloc(1)]);
     }
-    const history = await this.#readHistory(content.index, revision);
+    const { events, sizes } = await this.#readHistory(content.index, revision);
     this.#watch = new AbortController();
     this.#content = content;
     this.#isLoaded = true;
-    this.watchers.replaceHistory(history);
+    this.#eventBytes = sizes;
+    this.watchers.replaceHistory(events);
     this.#wake();
     return revision;
   }
 
   /** The newest events up to `index`, without a gap. One by one, as all may not fit the heap. */
-  async #readHistory(index: number, revision: number): Promise<V2Event[]> {
+  async #readHistory(index: number, revision: number) {
     const events: V2Event[] = [];
+    const sizes: number[] = [];
     for (let at = index, left = v2Limits.historyCharactersMax; at > 0 && left >= 0; at--) {
       const key = utf8(eventKeyOf(at));
       const { kvs } = await this.#options.access.range({ key, revision, serializable: true });
       const event = kvs[0] && eventOf(kvs[0].value);
       if (event?.node.modifiedIndex !== at) break;
       events.push(event);
+      sizes.push(kvs[0]!.value.length);
       left -= charactersOf(event);
     }
-    return events.reverse();
+    return { events: events.reverse(), sizes: sizes.reverse() };
   }
 
   /** Never resolves. @throws ApiError */
@@ -186,6 +205,7 @@ export class Replica {
       }
       const gone = tree.apply(effectsOf(tree, event));
       this.#content.index++;
+      if (this.#eventBytes.push(value.length) > v2Limits.historyEvents) this.#eventBytes.shift();
       this.watchers.add(event, gone);
       this.#wake();
     };

@@ -60,6 +60,14 @@ function accessAs(caller: Caller, { member, config, lastJump }: AccessParts): V2
     requestBytesMax: config.limits.requestBytesMax,
     lastJump,
     isAudited: config.diagnostics.audit !== undefined,
+    capacityOf(prefix) {
+      const limited = member.limits?.prefixes.counted() ?? [];
+      const rules = limited.filter(({ name }) => prefix.startsWith(name)).map(({ rule }) => rule);
+      const least = (unit: "bytes" | "keys") =>
+        Math.min(...rules.map((rule) => rule[unit]?.max ?? Infinity));
+      const { quotaBytes = Infinity } = config.backend;
+      return { bytes: Math.min(quotaBytes, least("bytes")), keys: least("keys") };
+    },
     range: (request) => local.range(caller, request),
     txn: (request, waiter, options) =>
       local.txn({ ...caller, ...(waiter && { waiter }), ...options }, request),

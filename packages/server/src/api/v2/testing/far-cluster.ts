@@ -4,7 +4,7 @@ import { recordingLogger } from "../../../shared/observe/testing/recording-logge
 import type { PutWatch, V2Access } from "../access.ts";
 import type { BatchLimits } from "../batch.ts";
 import { Changes } from "../changes.ts";
-import { Content, EVENTS, INDEX } from "../records.ts";
+import { Content, EVENTS, eventOf, INDEX } from "../records.ts";
 import { Replica } from "../replica.ts";
 
 /** A client that stays connected. */
@@ -28,6 +28,7 @@ export class FarCluster {
   member(
     role: "leader" | "follower",
     flags: Partial<BatchLimits & Pick<V2Access, "isAudited">> = {},
+    capacity = { bytes: Infinity, keys: Infinity },
   ): Changes {
     const { clock } = this;
     const { txnOpsMax = 128, requestBytesMax = 1_500_000, keysBytesMax, isAudited } = flags;
@@ -38,6 +39,7 @@ export class FarCluster {
       txnOpsMax,
       requestBytesMax,
       isAudited,
+      capacityOf: () => capacity,
       lastJump: 0,
       requestTimeoutMs: 7_000,
       memberId: role === "leader" ? 1n : 2n,
@@ -73,6 +75,15 @@ export class FarCluster {
       content.add(mvccpb.KeyValue.create({ key: utf8(key), ...this.#records.get(key)! }));
     }
     return content;
+  }
+
+  /** The indexes of the events that are stored, in ascending order. */
+  storedEvents(): number[] {
+    return [...this.#records]
+      .flatMap(([key, { value }]) =>
+        key.startsWith(EVENTS) ? eventOf(value)!.node.modifiedIndex! : [],
+      )
+      .sort((a, b) => a - b);
   }
 
   #read(key: string) {
