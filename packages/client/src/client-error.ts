@@ -95,6 +95,12 @@ export function unconnectedError(cause: unknown): ClientError {
   return statusError(Status.UNAVAILABLE, text, { cause, isUnsent: true, isDropped });
 }
 
+/** The connection has ended during a write, which therefore can't be repeated. */
+export function unknownOutcomeError({ grpcCode, message, cause }: ClientError): ClientError {
+  const text = `${message}; the request may have been applied`;
+  return statusError(grpcCode, text, { cause, isDropped: true });
+}
+
 const SILENT_TEXT = "No connection established: no endpoint answers";
 
 /** No connection was made in time, and none was refused; nothing was sent. */

@@ -61,7 +61,9 @@ export const limits = {
   keepaliveTimeMs: 10_000,
   /** etcdctl's --keepalive-timeout */
   keepaliveTimeoutMs: 6_000,
-  /** First wait before a broken watch or keepalive stream is opened again; doubled each time. */
+  /** After a stream that has served for this long, each endpoint is tried at once. Own figure. */
+  steadyStreamMs: 1_000,
+  /** First wait for a watch or keepalive stream once those tries have failed; doubled each time. */
   reopenWaitMs: 50,
   reopenWaitMsMax: 3_000,
   /** A stream that stays down is reported after this long, which outlasts an election. */

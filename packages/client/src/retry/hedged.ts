@@ -56,6 +56,7 @@ export function hedged<Response>(
         noteOvertaken(one);
       } catch (cause) {
         const error = asClientError(cause);
+        call.failedAt = one.failedAt;
         const isFinal = !mayPassElsewhere(error);
         if (isFinal && error.refusal !== undefined) noteOvertaken(one);
         // Slow failures overlap, so waiting until no attempt is open might never end.

@@ -42,11 +42,11 @@ test("a broken stream goes to the next endpoint, whatever calls come between", a
   const clock = new SimulatedClock();
   const made = client({ endpoints: [await named("a"), await named("b")], clock });
   made.watch("k");
-  await expect.poll(() => asked).toEqual(["a"]);
+  await expect.poll(() => asked).toEqual(["a", "b", "a"]);
   // An odd number of them, so that it is the first endpoint's turn again.
   for (let i = 0; i < 5; i++) await made.kv.get("k");
   clock.advance(50);
-  await expect.poll(() => asked).toEqual(["a", "b"]);
+  await expect.poll(() => asked).toEqual(["a", "b", "a", "b"]);
 });
 
 test("a stream passes over an endpoint that refuses, without a wait", async () => {
@@ -71,7 +71,8 @@ test("a stream of renewals is opened again four times a second", async () => {
   const clock = new SimulatedClock();
   const made = client({ endpoints: [endpoint], clock });
   made.lease.keepAlive(5n, { ttlSeconds: 60 });
-  for (let count = 1; count <= 6; count++) {
+  // The second stream opens without a wait.
+  for (let count = 2; count <= 7; count++) {
     await expect.poll(() => streams, { interval: 5 }).toBe(count);
     // Its response comes behind the stream's end.
     await made.kv.get("k");

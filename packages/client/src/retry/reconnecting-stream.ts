@@ -20,15 +20,15 @@ export interface ReconnectingStreamUser<Response> {
   received(response: Response): void;
   /**
    * The stream broke. `isFinal` means that a new one would fail for the same reason. Return true to
-   * reopen it after a wait, or false if it is no longer needed.
+   * reopen it, or false if it is no longer needed.
    */
   broken(error: ClientError, isFinal: boolean): boolean;
 }
 
 /**
- * A long-lived bidirectional stream. When it breaks, it reopens at the next endpoint with
- * exponential backoff. It is open only while in use, so that an idle client does not keep its
- * process alive.
+ * A long-lived bidirectional stream. When it breaks, it reopens at the next endpoint: at once until
+ * each endpoint has had one try, and then with exponential backoff. It is open only while in use, so
+ * that an idle client does not keep its process alive.
  */
 export class ReconnectingStream<Request, Response> {
   readonly #transport: Transport;
@@ -43,6 +43,13 @@ export class ReconnectingStream<Request, Response> {
   #isOpening = false;
   #reopenTimer: Timer | undefined;
   #failures = 0;
+  /**
+   * Streams that were opened without a wait since the last steady one. A response alone must not
+   * reset it, or a server that responds and then ends each stream would cause a busy loop.
+   */
+  #immediateTries = 0;
+  /** When the open stream first responded. */
+  #servedSinceMs: number | undefined;
 
   constructor(
     transport: Transport,
@@ -67,10 +74,10 @@ export class ReconnectingStream<Request, Response> {
     try {
       const options = { addedMetadata: this.#user.metadata?.() };
       this.#adopt(await this.#transport.bidiStream(this.#method, options, this.#failed));
-    } catch (error) {
-      this.#broken(asClientError(error));
-    } finally {
       this.#isOpening = false;
+    } catch (error) {
+      this.#isOpening = false;
+      this.#broken(asClientError(error));
     }
   }
 
@@ -107,9 +114,13 @@ export class ReconnectingStream<Request, Response> {
   end(): void {
     this.#outage.end();
     this.#drop();
+    this.#immediateTries = 0;
   }
 
   #drop(): void {
+    const servedMs = this.#transport.clock.nowMs() - (this.#servedSinceMs ?? Infinity);
+    if (servedMs >= limits.steadyStreamMs) this.#immediateTries = 0;
+    this.#servedSinceMs = undefined;
     this.#reopenTimer?.clear();
     this.#reopenTimer = undefined;
     const stream = this.#stream;
@@ -123,6 +134,7 @@ export class ReconnectingStream<Request, Response> {
     stream.onMetadata = (metadata) => this.#user.receivedMetadata?.(metadata);
     stream.onMessage = (response) => {
       this.#failures = 0;
+      this.#servedSinceMs ??= this.#transport.clock.nowMs();
       this.#outage.end();
       this.#user.received(response);
     };
@@ -149,6 +161,11 @@ export class ReconnectingStream<Request, Response> {
       return;
     }
     this.#outage.failed(error);
+    if (this.#immediateTries < this.#transport.endpointCount) {
+      this.#immediateTries++;
+      void this.open();
+      return;
+    }
     const waitMs = Math.min(limits.reopenWaitMs * 2 ** this.#failures, this.#user.reopenWaitMsMax);
     this.#failures = Math.min(this.#failures + 1, 16);
     this.#reopenTimer = this.#transport.clock.after(waitMs, () => {

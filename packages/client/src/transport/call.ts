@@ -24,6 +24,11 @@ export interface Call {
   hasWaited?: boolean;
   /** The channel of its latest attempt. */
   channel?: Channel | undefined;
+  /**
+   * The channel that has failed it last. Its next attempt goes to the one after that: concurrent
+   * calls share the round-robin, which could lead it to the same dead member again and again.
+   */
+  failedAt?: Channel | undefined;
   /** For a `hedged` request: whether another attempt is in flight on that channel. */
   readonly isBusy?: (channel: Channel) => boolean;
 }

@@ -368,7 +368,7 @@ describe("a connection", () => {
     await once(relay.listen(0, "127.0.0.1"), "listening");
     const endpoints = [`127.0.0.1:${(relay.address() as AddressInfo).port}`];
     await using cut = new Client({ endpoints, keepaliveTimeoutMs: 500 });
-    await expect(cut.kv.put("a", "b")).rejects.toMatchObject({ message: "Connection dropped" });
+    await expect(cut.kv.put("a", "b")).rejects.toThrow("Connection dropped");
     expect(isSilent).toBe(true);
     await once(relay.close(), "close");
   });
@@ -474,7 +474,8 @@ describe("a connection", () => {
     const endpoints = [`127.0.0.1:${(frozen.address() as AddressInfo).port}`];
     const client = new Client({ endpoints, keepaliveTimeoutMs: 20 });
     onTestFinished(() => client.close());
-    const dropped = { code: "UNAVAILABLE", message: "Connection dropped", isUnsent: false };
+    const message = "Connection dropped; the request may have been applied";
+    const dropped = { code: "UNAVAILABLE", message, isUnsent: false };
     await expect(client.kv.put("a", "b")).rejects.toMatchObject(dropped);
     await once(frozen.close(), "close");
   });

@@ -11,6 +11,7 @@ import {
   isSilentError,
   silentError,
   statusError,
+  unknownOutcomeError,
 } from "../client-error.ts";
 import type { CallOptions, ClientOptions, EndpointCallOptions } from "../client-options.ts";
 import { refuseFence } from "../fence.ts";
@@ -139,7 +140,9 @@ export class Transport {
           continue;
         }
         const isElsewhere = call.endpoint === undefined && this.isForAnother(error);
-        if (!mayRetry(error, retrySafety) && !isElsewhere) throw whyLate(error, refusal);
+        if (!mayRetry(error, retrySafety) && !isElsewhere) {
+          throw error.isDropped ? unknownOutcomeError(error) : whyLate(error, refusal);
+        }
         refusal = error;
         await this.#beforeRetry(call, error, attempt);
       }
@@ -222,13 +225,14 @@ export class Transport {
     broken?: object,
   ): Promise<GrpcCall<Request, Response>> {
     const call = this.#begin(options);
+    call.failedAt = broken && this.#channelOf.get(broken);
     const metadata = { ...(await this.#metadata(call)), ...options.addedMetadata };
-    let channel = broken && this.#channelOf.get(broken);
+    let channel: Channel;
     // A stream gets only one attempt, so skip endpoints that have refused.
     let left = this.#hasChoice(call) ? this.#connections.count : 1;
     do {
-      if (channel !== undefined) this.#connections.continueAfter(channel);
       channel = await this.#channel(call, "stream");
+      call.failedAt = channel;
       if (this.#isClosed) throw closedError();
     } while (--left > 0 && channel.state === "failed");
     const chosen = channel;
@@ -350,6 +354,7 @@ export class Transport {
   /** Updates the endpoint's health and the retry throttle from a call's final status. */
   #note(channel: Channel, error: ClientError | undefined, call?: Call): void {
     const code = error?.grpcCode ?? Status.OK;
+    if (call !== undefined && error !== undefined) call.failedAt = channel;
     const isTelling = call?.hasWaited || call?.metadata === WITH_LEADER;
     if (isTelling && isServed(code)) this.#retries.open();
     if (code === Status.OK) this.#connections.hasResponded(channel);
@@ -363,16 +368,17 @@ export class Transport {
     if (isCounted && ++call.failedTries >= limits.attemptsMax) throw error;
     const now = this.clock.nowMs();
     const { count } = this.#connections;
-    // An endpoint's old connection says nothing about a new one, so it costs the call no time.
+    // An endpoint's old connection says nothing about a new one, so it costs no time and no wait.
     const isExcused = error.isDropped && call.drops++ < count;
     if (isExcused) call.dialDeadlineMs += now - call.attemptStartMs;
     else extendRetries(call, error, now - call.attemptStartMs);
-    const rounds = call.endpoint === undefined ? attempt / count : attempt;
+    const tries = attempt - Math.min(call.drops, count);
+    const rounds = call.endpoint === undefined ? tries / count : tries;
     // Every endpoint gets one attempt, however long the others took.
     const isLate = call.deadlineMs === undefined && now >= call.dialDeadlineMs;
     if (isLate && rounds >= 1 && !isExcused) throw error;
     call.attemptStartMs = now;
-    if (!Number.isInteger(rounds)) return;
+    if (isExcused || !Number.isInteger(rounds)) return;
     const untilMs = call.deadlineMs ?? call.dialDeadlineMs;
     const leftMs = untilMs - now;
     const waitMs = Math.min(limits.retryWaitMs * 2 ** (rounds - 1), limits.retryWaitMsMax, leftMs);
@@ -481,6 +487,7 @@ async function chooseChannel(
 ): Promise<Channel> {
   const hasChoice = connections.hasChoice(call.endpoint);
   const { deadlineMs = Number.POSITIVE_INFINITY } = call;
+  if (hasChoice && call.failedAt !== undefined) connections.continueAfter(call.failedAt);
   for (let waitedMs = 0; ; waitedMs += limits.nextDialMs) {
     // After the dial timeout, prefer any established connection to a pending one.
     const isEarly = waitedMs < limits.dialTimeoutMs;
