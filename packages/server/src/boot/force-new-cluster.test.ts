@@ -166,21 +166,35 @@ test.each([
   await found.wal.close();
 });
 
-test("one that has not got as far as its own addition adds itself before the others go", async () => {
+test.each([
+  ["no entry", 0],
+  ["only entries from before its addition", 2],
+])("a joiner with %s is refused, and its log kept", async (_, count) => {
+  const entries = [change(1, ConfChangeType.AddNode, 1n), normal(2, "a", 1)].slice(0, count);
+  const log = await logWith({ term: 1, vote: 0n, commit: count }, entries);
+  await expect(force(log, count)).rejects.toThrow(/member 2, which has not caught up/);
+  await log.wal.close();
+  const found = await openWal(fs);
+  expect(shown(found.entries)).toEqual(shown(entries));
+  await found.wal.close();
+});
+
+test("one whose addition is in its uncommitted tail adds itself before the others go", async () => {
   const entries = [
     change(1, ConfChangeType.AddNode, 1n),
     normal(2, "a", 1),
     change(3, ConfChangeType.AddNode, 5n),
     change(4, ConfChangeType.AddLearnerNode, 3n),
     normal(5, "b", 1),
+    change(6, ConfChangeType.AddLearnerNode, SELF),
   ];
   const forced = await force(await logWith({ term: 1, vote: 0n, commit: 5 }, entries), 0);
-  expect(shown(forced.entries).slice(5)).toEqual([
-    "6@2 jump",
-    '7@2 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
-    "8@2 RemoveNode 1",
-    "9@2 RemoveNode 3",
-    "10@2 RemoveNode 5",
+  expect(shown(forced.entries).slice(6)).toEqual([
+    "7@2 jump",
+    '8@2 AddNode 2 {"id":2,"peerURLs":["http://localhost:2380"]}',
+    "9@2 RemoveNode 1",
+    "10@2 RemoveNode 3",
+    "11@2 RemoveNode 5",
   ]);
 });
 

@@ -57,8 +57,8 @@ interface ForceOptions extends Pick<MemberOptions, "clock" | "logger" | "signal"
  *  after   | committed ... commit | put | empty | put | jump | remove 2 | remove 3 |
  *                                       ^ the new term                  commit moves to the end
  * ```
- * @throws StorageError "INVALID" for a member that was removed, for a forgotten flag, and when
- *   the WAL can't be written
+ * @throws StorageError "INVALID" for a member that was removed or has not caught up since it
+ *   joined, for a forgotten flag, and when the WAL can't be written
  */
 export async function forceNewCluster(
   log: OpenedRaftLog,
@@ -69,6 +69,10 @@ export async function forceNewCluster(
   const committed = log.entries.filter(({ index }) => index <= commit);
   const { members, removed } = membersOf(log, committed);
   if (isRemoved || removed.has(log.memberId)) throw removedMember(log.memberId);
+  // The commit index in the WAL may lag, and the tail is kept.
+  const isAdded =
+    members.has(log.memberId) || membersOf(log, log.entries).members.has(log.memberId);
+  if (!isAdded) throw notCaughtUp(log.memberId);
   const dropped = [...members.keys()].filter((id) => id !== log.memberId).map(hexId);
   if (dropped.length > 0 && options.flagNote) throw forgottenFlag(dropped, options.flagNote);
   const { entries: tail, newTerm } = keepTail(log, commit);
@@ -167,6 +171,17 @@ function removedMember(id: MemberId): StorageError {
     `--force-new-cluster can't bring back member ${hexId(id)}, which was removed from its cluster. ` +
       "To found a cluster on its data, run kvorumutl snapshot save FILE --data-dir DIR, and restore " +
       "that into a new directory. Nothing was changed.",
+  );
+}
+
+/** It lacks entries from before its addition, which may be all keys and users. */
+function notCaughtUp(id: MemberId): StorageError {
+  return new StorageError(
+    "INVALID",
+    `--force-new-cluster can't begin a cluster on member ${hexId(id)}, which has not caught up ` +
+      "since it joined, and lacks some or all of the cluster's data. Force another member. If no " +
+      "other has data, empty this member's data directory, and restore the backup or a snapshot " +
+      "(docs/operations/recovery.md#all-disks-are-lost). Nothing was changed.",
   );
 }
 

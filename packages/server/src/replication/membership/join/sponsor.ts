@@ -96,7 +96,7 @@ export class Sponsor implements PeerSponsor {
     if (mismatch !== undefined) return unavailable(mismatch);
     if (jump.isPending) return unavailable(JUMP_PENDING);
     const secondVoter = this.#awaitedSecondVoter();
-    if (secondVoter === undefined && !(await this.#reachesQuorum())) return unavailable(NO_QUORUM);
+    if (secondVoter === undefined && !(await this.#reachesQuorum())) return this.#noQuorum();
     // A joiner might not reach this member until its URLs are checked.
     if (member.phase.isBefore("promoting")) return queued(`${member.name} is still starting`);
     // The response to an earlier request of the same process was lost.
@@ -123,6 +123,16 @@ export class Sponsor implements PeerSponsor {
     if (secondVoter === undefined) return this.#change(joiner, predecessor);
     if (predecessor === secondVoter) return this.#admitted(secondVoter.id);
     return queued(`the cluster has no quorum until member ${describe(secondVoter)} starts`);
+  }
+
+  /** A member that has not got as far as its own addition can't be forced. */
+  #noQuorum(): Outcome {
+    const { member, cluster, consensus } = this.#options;
+    if (cluster.member(consensus.node.id) !== undefined) return unavailable(NO_QUORUM);
+    return unavailable(
+      `${member.name} has not caught up since it joined, so start the other members of its ` +
+        `cluster. If their data are lost, stop ${member.name}, empty its data directory, and start it`,
+    );
   }
 
   /** Says why the joiner was not meant for this cluster. */
