@@ -256,8 +256,7 @@ export class Lessor implements LeaseAttachments {
 
   /**
    * Call it when this member becomes the leader. Every lease gets its checkpointed or full TTL
-   * again, plus `extendMs` (an election timeout). Many leases are spread out, so that they don't
-   * all expire at once.
+   * again, plus `extendMs`. Many leases are spread out, so that they don't all expire at once.
    */
   promote(extendMs: number): void {
     this.#isPrimary = true;

@@ -23,6 +23,15 @@ export function requestTimeoutMsOf(timing: RaftTiming): number {
 }
 
 /**
+ * What a new leader adds to every lease, in ms. Followers may elect it as soon as a firewall rejects
+ * their connections to the old leader. That one keeps renewing leases until its second check of the
+ * quorum, up to two election time-outs later. The tick allows for responses in flight.
+ */
+export function leaseExtensionMsOf(timing: RaftTiming): number {
+  return 2 * timing.electionTimeoutMs + timing.heartbeatIntervalMs;
+}
+
+/**
  * The shortest lease: three halves of the election time-out, in whole seconds, rounded up.
  * Source: etcd NewServer, minTTL.
  */

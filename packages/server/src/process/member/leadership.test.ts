@@ -10,10 +10,10 @@ test("the leader alone has the leases, and adds the time that an election may ha
   const proposer = { termBegan() {} };
   const leadership = new Leadership({
     opened,
-    electionTimeoutMs: 5_000,
+    leaseExtensionMs: 5_000,
     consensus: () => ({ node, proposer, reads: { leaderChanged() {} }, wake() {} }),
     membership: () => ({ changes: { retry() {} }, versions: { look() {} } }),
-    leases: () => ({ leaderChanged() {} }),
+    leases: () => ({ leaderChanged() {}, retryNow() {} }),
   } as unknown as LeadershipOptions);
   lessor.grant(1n, 10);
   leadership.termBegan(1);

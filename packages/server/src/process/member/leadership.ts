@@ -7,8 +7,8 @@ import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 
 export interface LeadershipOptions {
   readonly opened: OpenedStore;
-  /** A new leader extends every lease by this much, so that its clients have time to find it. */
-  readonly electionTimeoutMs: number;
+  /** A new leader extends every lease by this much; see `leaseExtensionMsOf`. */
+  readonly leaseExtensionMs: number;
   /** Getters, because all three are created after this object. */
   readonly consensus: () => Consensus;
   readonly membership: () => MembershipParts;
@@ -47,10 +47,11 @@ export class Leadership {
 
   /** Called when a term's first entry is applied. From then on its leader owns the leases. */
   termBegan(term: Term): void {
-    const { opened, electionTimeoutMs, consensus, membership } = this.#options;
+    const { opened, leaseExtensionMs, consensus, membership, leases } = this.#options;
     consensus().proposer.termBegan(term);
+    leases().retryNow();
     if (!consensus().node.isLeader) return;
-    opened.lessor.promote(electionTimeoutMs);
+    opened.lessor.promote(leaseExtensionMs);
     membership().versions.look();
   }
 }

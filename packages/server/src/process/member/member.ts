@@ -35,6 +35,7 @@ import {
 } from "../../replication/membership/wire-membership.ts";
 import type { Cluster } from "../../shared/cluster/cluster.ts";
 import type { Phase } from "../../shared/observe/phase.ts";
+import { leaseExtensionMsOf } from "../../shared/timing.ts";
 import { Applier } from "../../state-machine/apply/applier.ts";
 import { ApplyLoop } from "../../state-machine/apply/apply-loop.ts";
 import { ApplyMetrics } from "../../state-machine/apply/apply-metrics.ts";
@@ -415,7 +416,7 @@ export class Member {
     const { options, opened } = this.#parts;
     return new Leadership({
       opened,
-      electionTimeoutMs: options.electionTimeoutMs,
+      leaseExtensionMs: leaseExtensionMsOf(options),
       consensus: () => this.consensus,
       membership: () => this.#membership,
       leases: () => this.#leases,

@@ -20,6 +20,12 @@ interface Asker {
   readonly deadlineMs?: number;
 }
 
+interface Attempt {
+  readonly deadlineMs: number;
+  /** The authority's epoch when the attempt began. */
+  readonly epoch: number;
+}
+
 export interface LeaseAuthorityParts {
   readonly options: Pick<
     ReplicationOptions,
@@ -29,7 +35,7 @@ export interface LeaseAuthorityParts {
   readonly cluster: Cluster;
 }
 
-/** Pause before the leader is asked again. Source: etcd LeaseRenew. */
+/** Pause before the same leader is asked again. Source: etcd LeaseRenew. */
 const RETRY_MS = 50;
 /**
  * The same without a leader, unless one is announced first; one that was lost only for a moment may
@@ -48,8 +54,10 @@ export class LeaseAuthority {
   readonly #forwarder: LeaseForwarder;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  /** Wakes the requests that wait for a leader. */
-  readonly #leaderless = new Set<() => void>();
+  /** Wakes the requests that wait for their next attempt. */
+  readonly #sleeping = new Set<() => void>();
+  /** Counts the calls of `retryNow`, so that an attempt in flight notices one. */
+  #epoch = 0;
   #isStopped = false;
 
   constructor({ options, opened, cluster }: LeaseAuthorityParts, consensus: Consensus) {
@@ -92,6 +100,7 @@ export class LeaseAuthority {
     { caller, deadlineMs = this.deadlineMs() }: Asker = {},
   ): Promise<FoundLease | undefined> {
     for (;;) {
+      const epoch = this.#epoch;
       const own = await this.#primary.timeToLive(id, withKeys, caller);
       const response =
         own.kind === "not-primary"
@@ -107,14 +116,20 @@ export class LeaseAuthority {
       if (caller?.cancelled) throw apiError("canceled");
       const failure = this.#failureAt(deadlineMs);
       if (failure !== undefined) throw failure;
-      await new Promise<void>((resolve) => this.#retry(deadlineMs, resolve));
+      await new Promise<void>((resolve) => this.#retry({ deadlineMs, epoch }, resolve));
     }
   }
 
   /** The leader has changed: requests waiting for the previous leader are sent again. */
   leaderChanged(): void {
     this.#forwarder.hangUp();
-    for (const wake of this.#leaderless) wake();
+    this.retryNow();
+  }
+
+  /** Repeats waiting requests without a pause, since they may succeed now. */
+  retryNow(): void {
+    this.#epoch++;
+    for (const wake of this.#sleeping) wake();
   }
 
   /** What waits for the leader fails with "server stopped". */
@@ -124,36 +139,39 @@ export class LeaseAuthority {
   }
 
   #renewUntil(id: LeaseId, deadlineMs: number, done: RenewalDone): void {
+    const attempt = { deadlineMs, epoch: this.#epoch };
     this.#primary.renew(id, (outcome) => {
       if (outcome === "leaseNotFound") done(0);
       else if (outcome !== "notPrimaryLessor") done(outcome);
-      else void this.#renewRemotely(id, deadlineMs, done);
+      else void this.#renewRemotely(id, attempt, done);
     });
   }
 
-  async #renewRemotely(id: LeaseId, deadlineMs: number, done: RenewalDone): Promise<void> {
+  async #renewRemotely(id: LeaseId, attempt: Attempt, done: RenewalDone): Promise<void> {
+    const { deadlineMs } = attempt;
     const response = await this.#forwarder.renew(id, deadlineMs);
     if (response?.kind === "renewed") return done(response.ttlSeconds);
     if (response?.kind === "not-found") return done(0);
     const failure = this.#failureAt(deadlineMs);
     if (failure !== undefined) return done(failure);
-    this.#retry(deadlineMs, () => this.#renewUntil(id, deadlineMs, done));
+    this.#retry(attempt, () => this.#renewUntil(id, deadlineMs, done));
   }
 
   /** Without a leader a request sleeps until there is one: thousands that poll delay the election. */
-  #retry(deadlineMs: number, again: () => void): void {
-    if (this.#node.leader !== 0n) {
-      this.#clock.after(RETRY_MS, again);
+  #retry({ deadlineMs, epoch }: Attempt, again: () => void): void {
+    if (epoch !== this.#epoch) {
+      this.#clock.soon(again);
       return;
     }
     const wake = (): void => {
       timer.clear();
-      this.#leaderless.delete(wake);
+      this.#sleeping.delete(wake);
       this.#clock.soon(again);
     };
     const leftMs = Math.ceil(deadlineMs - this.#clock.nowMs());
-    const timer = this.#clock.after(Math.min(leftMs, LEADERLESS_RETRY_MS), wake);
-    this.#leaderless.add(wake);
+    const pauseMs = this.#node.leader === 0n ? LEADERLESS_RETRY_MS : RETRY_MS;
+    const timer = this.#clock.after(Math.min(leftMs, pauseMs), wake);
+    this.#sleeping.add(wake);
   }
 
   /** The error that ends the retries; undefined to try again. */
