@@ -13,6 +13,7 @@ import { type Message, MessageType, type ReadState, type Role } from "./types.ts
  *   step.ts         terms, and which role handles which message
  *   transitions.ts  the changes of role
  *   election.ts     campaigns and votes
+ *   suspicion.ts    the pre-vote of a follower that suspects its leader
  *   follower.ts     MsgApp, MsgHeartbeat, MsgSnap
  *   replication.ts  what a leader sends and counts
  *   proposal.ts     new entries and conf changes
@@ -36,9 +37,13 @@ export interface Core {
   vote: MemberId;
   /** 0n when none is known. */
   leader: MemberId;
+  /** "none" unless this member is a follower and knows a leader. */
+  suspicion: "none" | "suspecting" | "canvassing" | "yielded";
 
   electionElapsed: number;
   heartbeatElapsed: number;
+  /** Leader: ticks since it last checked its quorum. A transfer does not put that check off. */
+  quorumElapsed: number;
   /** Randomized at each reset, so that two members seldom campaign at once. */
   electionTimeoutTicks: number;
 

@@ -34,6 +34,7 @@ import {
   want,
 } from "./replication.ts";
 import { step } from "./step.ts";
+import { canvass, suspectLeader } from "./suspicion.ts";
 import { tick } from "./tick.ts";
 import { Tracker } from "./tracker/tracker.ts";
 import { forwardTransfer, startTransfer } from "./transfer.ts";
@@ -82,6 +83,11 @@ class RaftNode implements RawNode {
   get isLeader(): boolean {
     return this.#core.role === "leader";
   }
+  get leaseTicks(): number {
+    const { role, leader, options, electionElapsed } = this.#core;
+    if (role !== "follower" || leader === 0n) return 0;
+    return Math.max(0, options.electionTicks - electionElapsed);
+  }
   get isTransferring(): boolean {
     return this.#core.leadTransferee !== 0n;
   }
@@ -127,6 +133,14 @@ class RaftNode implements RawNode {
 
   takeOver(): void {
     campaign(this.#core, "transfer");
+  }
+
+  suspectLeader(): void {
+    suspectLeader(this.#core);
+  }
+
+  canvass(): void {
+    canvass(this.#core);
   }
 
   step(message: Message): void {
@@ -257,8 +271,10 @@ function createCore(options: RawNodeOptions): Core {
     term: options.hardState.term,
     vote: options.hardState.vote,
     leader: 0n,
+    suspicion: "none",
     electionElapsed: 0,
     heartbeatElapsed: 0,
+    quorumElapsed: 0,
     electionTimeoutTicks: options.electionTicks,
     leadTransferee: 0n,
     pendingConfIndex: 0,

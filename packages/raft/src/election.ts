@@ -1,6 +1,6 @@
 import { equalBytes, hexId, type MemberId } from "@kvorum/base";
 import { type Core, draft, send, sendAfterSync } from "./core.ts";
-import { campaignTransferContext, messageName } from "./messages.ts";
+import { campaignTransferContext, emptyBytes, leaderLostContext, messageName } from "./messages.ts";
 import {
   becomeCandidate,
   becomeFollower,
@@ -26,7 +26,7 @@ export function campaign(core: Core, kind: CampaignKind): void {
     core.trace?.("info", `${self} is starting a new election at term ${core.term}`);
     core.electionElapsed = 0;
     if (kind === "pre-election") requestPreVotes(core);
-    else requestVotes(core, kind);
+    else requestVotes(core, kind === "transfer" ? campaignTransferContext : emptyBytes);
   }
 }
 
@@ -36,9 +36,17 @@ export function isPromotable(core: Core): boolean {
   return own !== undefined && !own.isLearner && core.log.pendingSnapshot === undefined;
 }
 
-/** Whether the vote request falls within the lease of a recently heard leader. */
+/**
+ * Whether the vote request falls within the lease of a recently heard leader.
+ *
+ * A suspicion ends the lease only for a member that canvasses. The old leader may still be renewing
+ * its clients' leases, and etcd or an older release would not allow for that if it were elected.
+ * The vote that follows a canvass is never ignored, since its term deposes the leader anyway.
+ */
 export function isInLease(core: Core, request: Message): boolean {
   if (equalBytes(request.context, campaignTransferContext)) return false;
+  const mayEndLease = core.suspicion !== "none" || request.type === MessageType.Vote;
+  if (mayEndLease && equalBytes(request.context, leaderLostContext)) return false;
   return (
     core.options.checkQuorum &&
     core.leader !== 0n &&
@@ -115,14 +123,14 @@ function countVote(core: Core, from: MemberId, type: MessageType, granted: boole
     `${self} has received ${grants} ${name} votes and ${rejected} vote rejections`,
   );
   if (result === "lost") becomeFollower(core, core.term, 0n);
-  else if (result === "won" && core.role === "pre-candidate") requestVotes(core, "election");
+  else if (result === "won" && core.role === "pre-candidate") requestVotes(core, emptyBytes);
   else if (result === "won") becomeLeader(core);
 }
 
 function requestPreVotes(core: Core): void {
   becomePreCandidate(core);
   for (const message of voteRequests(core, MessageType.PreVote)) {
-    message.term = core.term + 1;
+    traceRequest(core, message);
     send(core, message);
   }
   countVote(core, core.id, MessageType.PreVoteResp, true);
@@ -133,25 +141,31 @@ function requestPreVotes(core: Core): void {
  * could make it forget them along with unsaved entries. It could then campaign again in the same
  * term with a shorter log, and count votes that were granted for the longer log.
  */
-function requestVotes(core: Core, kind: CampaignKind): void {
+export function requestVotes(core: Core, context: Uint8Array): void {
   becomeCandidate(core);
   for (const message of voteRequests(core, MessageType.Vote)) {
-    if (kind === "transfer") message.context = campaignTransferContext;
+    message.context = context;
+    traceRequest(core, message);
     sendAfterSync(core, message);
   }
 }
 
-function voteRequests(core: Core, type: MessageType): ReturnType<typeof draft>[] {
+/** One request for each other voter. A pre-vote names the term that it would begin. */
+export function voteRequests(core: Core, type: MessageType): ReturnType<typeof draft>[] {
   const { lastIndex, lastTerm } = core.log;
   const voters = core.tracker.voterIds().filter((id) => id !== core.id);
   return voters.map((to) => {
     const message = draft(core, type, to);
     message.index = lastIndex;
     message.logTerm = lastTerm;
-    const request = `[logterm: ${lastTerm}, index: ${lastIndex}] sent ${messageName(type)} request`;
-    core.trace?.("info", `${hexId(core.id)} ${request} to ${hexId(to)} at term ${core.term}`);
+    if (type === MessageType.PreVote) message.term++;
     return message;
   });
+}
+
+function traceRequest(core: Core, { type, to, logTerm, index }: Message): void {
+  const request = `[logterm: ${logTerm}, index: ${index}] sent ${messageName(type)} request`;
+  core.trace?.("info", `${hexId(core.id)} ${request} to ${hexId(to)} at term ${core.term}`);
 }
 
 function responseType(request: MessageType): MessageType {

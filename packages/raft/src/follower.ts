@@ -9,6 +9,7 @@ import { type Message, MessageType, type Snapshot } from "./types.ts";
 export function handleLeaderMessage(core: Core, message: Message): void {
   core.electionElapsed = 0;
   core.leader = message.from;
+  core.suspicion = "none";
   if (message.type === MessageType.App) handleAppend(core, message);
   else if (message.type === MessageType.Heartbeat) handleHeartbeat(core, message);
   else handleSnapshot(core, message);

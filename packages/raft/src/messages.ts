@@ -7,9 +7,14 @@ export const emptyBytes = new Uint8Array(0);
 export const noEntries: readonly Entry[] = Object.freeze([]);
 
 /** Context of a MsgVote that may break the lease of the present leader, who asked for it. */
-export const campaignTransferContext = Uint8Array.from("CampaignTransfer", (letter) =>
-  letter.charCodeAt(0),
-);
+export const campaignTransferContext = contextOf("CampaignTransfer");
+
+/** Context of the MsgPreVote and MsgVote of a follower that suspects its leader. etcd ignores it. */
+export const leaderLostContext = contextOf("LeaderLost");
+
+function contextOf(text: string): Uint8Array {
+  return Uint8Array.from(text, (letter) => letter.charCodeAt(0));
+}
 
 /** Creates a message with every field present, so that V8 uses one hidden class for all. */
 export function createMessage(

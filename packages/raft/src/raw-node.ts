@@ -163,6 +163,17 @@ export interface RawNode {
   campaign(): void;
   /** Campaigns as in a leader transfer: the others vote even if they recently heard the leader. */
   takeOver(): void;
+  /**
+   * A follower doubts that its leader is alive, until it hears from it. Meanwhile it grants the
+   * pre-votes of others that `canvass`. Does nothing without the option `preVote`.
+   */
+  suspectLeader(): void;
+  /**
+   * A follower that suspects its leader asks for pre-votes, and campaigns once a quorum grants them.
+   * Until then `leader` and its role stay as they are. It may be called repeatedly, and does nothing
+   * once this member has granted a pre-vote.
+   */
+  canvass(): void;
   /** A message of another member (also a forwarded proposal or read). */
   step(message: Message): void;
   /**
@@ -242,6 +253,8 @@ export interface RawNode {
   readonly term: Term;
   readonly leader: MemberId;
   readonly isLeader: boolean;
+  /** Ticks until this follower's leader has been silent for `electionTicks`; otherwise 0. */
+  readonly leaseTicks: number;
   /** This leader is transferring leadership and refuses proposals. */
   readonly isTransferring: boolean;
   readonly committedIndex: LogIndex;

@@ -13,6 +13,7 @@ import { isLeaderType, isLocalType, isResponseType, messageName } from "./messag
 import { proposeEntries } from "./proposal.ts";
 import { forwardRead, handleReadRequest, handleReadResponse } from "./read/read-index.ts";
 import { handleAppendResponse, handleHeartbeatResponse, want } from "./replication.ts";
+import { countCanvassed, handleRival } from "./suspicion.ts";
 import { forwardTransfer, startTransfer } from "./transfer.ts";
 import { becomeFollower } from "./transitions.ts";
 import { type Message, MessageType } from "./types.ts";
@@ -30,7 +31,10 @@ export function step(core: Core, message: Message): void {
     return;
   }
   if (!admit(core, message)) return;
-  if (message.type === MessageType.Vote || message.type === MessageType.PreVote) {
+  const isPreVote = message.type === MessageType.PreVote;
+  if (isPreVote && core.suspicion !== "none" && message.term > core.term) {
+    handleRival(core, message);
+  } else if (isPreVote || message.type === MessageType.Vote) {
     handleVoteRequest(core, message);
   } else if (core.role === "leader") {
     stepLeader(core, message);
@@ -150,6 +154,9 @@ function stepFollower(core: Core, message: Message): void {
       return;
     case MessageType.ReadIndexResp:
       handleReadResponse(core, message);
+      return;
+    case MessageType.PreVoteResp:
+      countCanvassed(core, message);
       return;
     default:
       return;

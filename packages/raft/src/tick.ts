@@ -17,9 +17,12 @@ export function tick(core: Core): void {
 
 function tickLeader(core: Core): void {
   const { electionTicks, heartbeatTicks } = core.options;
+  if (++core.quorumElapsed >= electionTicks) {
+    core.quorumElapsed = 0;
+    if (core.options.checkQuorum && !keepsQuorum(core)) return;
+  }
   if (core.electionElapsed >= electionTicks) {
     core.electionElapsed = 0;
-    if (core.options.checkQuorum && !keepsQuorum(core)) return;
     if (core.leadTransferee !== 0n) {
       core.leadTransferee = 0n;
       leaveJointWhenDue(core);

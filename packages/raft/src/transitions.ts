@@ -13,7 +13,8 @@ import { EntryType } from "./types.ts";
  *      +<------------------------------------------------------- leader
  *           higher term, or no quorum heard (CheckQuorum)
  * ```
- * Without PreVote a follower becomes candidate at once.
+ * Without PreVote a follower becomes candidate at once. So does one whose canvass succeeds, see
+ * suspicion.ts.
  */
 export function becomeFollower(core: Core, term: Term, leader: MemberId): void {
   reset(core, term);
@@ -28,6 +29,7 @@ export function becomePreCandidate(core: Core): void {
   core.tracker.resetVotes();
   core.role = "pre-candidate";
   core.leader = 0n;
+  core.suspicion = "none";
   core.trace?.("info", `${hexId(core.id)} became pre-candidate at term ${core.term}`);
 }
 
@@ -69,8 +71,10 @@ function reset(core: Core, term: Term): void {
     core.vote = 0n;
   }
   core.leader = 0n;
+  core.suspicion = "none";
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
+  core.quorumElapsed = 0;
   const { electionTicks, prng } = core.options;
   core.electionTimeoutTicks = electionTicks + prng.below(electionTicks);
   core.leadTransferee = 0n;

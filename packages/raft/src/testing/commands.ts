@@ -30,6 +30,10 @@ export const commands: Readonly<Record<string, Command>> = {
   },
   "add-nodes": addNodes,
   campaign: (environment, { list }) => environment.host(idOf(list[0])).node.campaign(),
+  suspect: (environment, { list }) => {
+    for (const id of list) environment.host(idOf(id)).node.suspectLeader();
+  },
+  canvass: (environment, { list }) => environment.host(idOf(list[0])).node.canvass(),
   tick: (environment, { list }) => {
     const { node } = environment.host(idOf(list[0]));
     for (let i = 0; i < Number(list[1] ?? 1); i++) node.tick();

@@ -170,6 +170,8 @@ export class Simulation {
     if (action !== "deliver") this.#note(`${action} ${host.id}`);
     if (action === "deliver") this.#deliverOne();
     else if (action === "tick") node.tick();
+    else if (action === "suspect") node.suspectLeader();
+    else if (action === "canvass") node.canvass();
     else if (action === "take") this.#takeIfReady(host);
     else if (action === "save") this.#saveIfAny(host);
     else if (action === "apply") this.#applyIfAny(host);

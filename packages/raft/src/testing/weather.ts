@@ -13,6 +13,8 @@ export interface Weather {
 export type ActionName =
   | "deliver"
   | "tick"
+  | "suspect"
+  | "canvass"
   | "take"
   | "save"
   | "apply"
@@ -34,6 +36,8 @@ export function drawWeather(prng: Prng): Weather {
   const weights = {
     deliver: pick([250, 420]),
     tick: pick([20, 30, 80]),
+    suspect: pick([0, 10, 60]),
+    canvass: 30,
     take: 180,
     save: pick([60, 170]),
     apply: pick([20, 100]),

@@ -71,10 +71,10 @@ export class Consensus {
     this.#arriving = new EarlyAppends(node, queuedBytesMax);
     this.#held = heldProposalsOf(options, queuedBytesMax);
     this.reports = new AppliedReports(node, clock);
-    this.succession = new Succession(node);
     const requestTimeoutMs = requestTimeoutMsOf(options);
     this.requestTimeoutMs = requestTimeoutMs;
     const wake = () => this.#loop.wake();
+    this.succession = new Succession({ ...options, wake });
     const { electionTimeoutMs, connectedSinceMs, members } = options;
     const cause = new TimeoutCause({ node, clock, electionTimeoutMs, connectedSinceMs, members });
     this.proposer = new Proposer({
@@ -110,6 +110,7 @@ export class Consensus {
       },
       onSoftState: (state) => {
         cause.leaderIs(state.leader);
+        this.succession.leaderIs(state.leader);
         if (state.role === "leader") this.#heartbeats.reset();
         this.reports.reset();
         options.onSoftState(state);
@@ -133,11 +134,11 @@ export class Consensus {
         const nowMs = clock.nowMs();
         this.#options.onTick?.(Math.max(0, nowMs - lastTickMs - heartbeatIntervalMs));
         lastTickMs = nowMs;
+        this.succession.tick();
         this.node.tick();
         first?.tick();
         this.#arriving.tick();
         this.#held.tick();
-        this.succession.tick();
         this.#loop.wake();
       }),
       clock.every(serverLimits.timeoutCheckMs, () => {
@@ -207,6 +208,7 @@ export class Consensus {
   /** Calls `refuse`, and resolves when no WAL write is in flight. */
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.clear();
+    this.succession.stop();
     this.refuse();
     await this.#loop.stop();
   }

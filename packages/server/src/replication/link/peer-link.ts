@@ -96,6 +96,7 @@ export class PeerLink implements Peers {
         step: (message) => this.#step(message),
         isRemoved: (other) => cluster.isRemoved(other),
         reportUnreachable: (other) => consensus().node.reportUnreachable(other),
+        reportLost: (other) => consensus().succession.peerLost(other),
         keepsProposal: ({ entries }) => consensus().proposer.keeps(entries),
         awaitedEntries: ({ entries }) => consensus().proposer.awaitedOf(entries),
         reportSnapshot: (sent, arrived) => this.#snapshots.report(sent, arrived),

@@ -19,6 +19,8 @@ export interface PeerHost extends PeerQueries {
   isRemoved(id: MemberId): boolean;
   /** A message to `id` was lost, so raft should probe before it sends more. */
   reportUnreachable(id: MemberId): void;
+  /** All streams to and from `id` have broken, and a dial has failed since. Once for each loss. */
+  reportLost(id: MemberId): void;
   /** Whether a proposal given to the transport may yet have to be repeated. */
   keepsProposal(proposal: Message): boolean;
   /** The entries of such a proposal to repeat now: those that a caller waits for. */

@@ -66,6 +66,8 @@ export class Peer {
   readonly #proposals: NumberedProposals;
   #readers: readonly StreamReader[] = [];
   #prober: Prober | undefined;
+  /** Whether a stream has stood since the host was last told that the peer is lost. */
+  #hadStream = false;
 
   constructor(options: PeerOptions) {
     const { id, urls, cells, context } = options;
@@ -202,8 +204,22 @@ export class Peer {
     const { context, cells } = this.#options;
     const { id: peerId, status } = this;
     const hasStreams = () => this.hasAllStreams;
+    const onChange = () => this.#streamsChanged();
     const { history } = context.host;
-    return { ...context, history, peerId, picker: this.#picker, status, cells, hasStreams };
+    const picker = this.#picker;
+    return { ...context, history, peerId, picker, status, cells, hasStreams, onChange };
+  }
+
+  /** A peer that holds any stream is alive, even if a firewall rejects the dials to it. */
+  #streamsChanged(): void {
+    const { msgapp, message } = this.#writers;
+    const readers = this.#readers;
+    if (msgapp.isWorking || message.isWorking || readers.some((one) => one.isEstablished)) {
+      this.#hadStream = true;
+    } else if (this.#hadStream && readers.some((one) => one.isUnanswered)) {
+      this.#hadStream = false;
+      this.#options.context.host.reportLost(this.id);
+    }
   }
 
   #startProber(urls: readonly string[]): void {

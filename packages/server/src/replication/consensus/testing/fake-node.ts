@@ -27,6 +27,7 @@ export class FakeNode implements RawNode {
   term = 1;
   leader = 1n;
   isLeader = true;
+  leaseTicks = 0;
   isTransferring = false;
   mayNeedSnapshot = () => false;
   isLearner = false;
@@ -72,6 +73,8 @@ export class FakeNode implements RawNode {
   tick(): void {}
   campaign(): void {}
   takeOver(): void {}
+  suspectLeader(): void {}
+  canvass(): void {}
   step(): void {}
   proposeConfChange(_change: ConfChange | ConfChangeV2): ProposalResult {
     return this.result;

@@ -23,6 +23,8 @@ export interface StreamReaderOptions extends PeerRoute {
   readonly receipts: Pick<ProposalReceipts, "receipt">;
   readonly deliver: (message: Message) => void;
   readonly onRemoved: () => void;
+  /** A stream was established or has ended, or a dial has failed. */
+  readonly onChange: () => void;
 }
 
 /** One connection, from the dial to its end. */
@@ -47,6 +49,7 @@ export class StreamReader {
   #attempt: Attempt | undefined;
   #redial: Timer | undefined;
   #lastDialMs = Number.NEGATIVE_INFINITY;
+  #isUnanswered = false;
   #isStopped = false;
 
   constructor(options: StreamReaderOptions) {
@@ -55,6 +58,11 @@ export class StreamReader {
 
   get isEstablished(): boolean {
     return this.#attempt?.isEstablished ?? false;
+  }
+
+  /** Whether the last dial has failed without a response of the peer; a proxy's doesn't count. */
+  get isUnanswered(): boolean {
+    return this.#isUnanswered;
   }
 
   start(): void {
@@ -141,7 +149,9 @@ export class StreamReader {
     const { kind, local, peerId, clock, cells, logger, status, deliver } = this.#options;
     const decoder = createStreamDecoder(kind, { local: local.memberId, remote: peerId });
     attempt.isEstablished = true;
+    this.#isUnanswered = false;
     status.activate();
+    this.#options.onChange();
     logger.info("established TCP streaming connection with remote peer", this.#fields());
     response.once("end", () => this.#finish(attempt, "EOF"));
     response.on("data", (bytes: Buffer) => {
@@ -205,6 +215,8 @@ export class StreamReader {
     if (!isRefused) this.#options.status.respondingSinceMs = undefined;
     if (attempt.isEstablished) this.#lose(reason);
     else this.#failDial(attempt.url, reason);
+    this.#isUnanswered = !attempt.hasResponse;
+    this.#options.onChange();
     this.#scheduleRedial();
   }
 

@@ -26,6 +26,7 @@ test.each([
     peerId: 2n,
     clock,
     onLost,
+    onChange() {},
     entries: new EntriesEncoder(),
     logger: recordingLogger(),
     timeouts: defaultStreamTimeouts,

@@ -24,6 +24,8 @@ export interface StreamWriterOptions {
   readonly timeouts: StreamTimeouts;
   /** Messages were lost with their connection. */
   readonly onLost: () => void;
+  /** `isWorking` has changed, other than by `stop`. */
+  readonly onChange: () => void;
 }
 
 /** An accepted stream. */
@@ -102,6 +104,7 @@ export class StreamWriter {
       logger.warn("closed TCP streaming connection with remote peer", this.#fields());
     }
     status.activate();
+    this.#options.onChange();
     logger.info("established TCP streaming connection with remote peer", this.#fields());
     return true;
   }
@@ -176,6 +179,7 @@ export class StreamWriter {
     this.#connection = undefined;
     status.deactivate({ source: STREAM_NAMES[kind], action, reason });
     logger.warn("lost TCP streaming connection with remote peer", this.#fields());
+    this.#options.onChange();
     if (connection.messagesPending + connection.messages === 0) return;
     cells.sendFailures.value++;
     onLost();

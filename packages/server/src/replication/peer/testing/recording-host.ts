@@ -10,6 +10,7 @@ export class RecordingHost implements PeerHost {
   readonly dropped: Message[] = [];
   readonly removed = new Set<MemberId>();
   readonly unreachable: MemberId[] = [];
+  readonly lost: MemberId[] = [];
   readonly snapshots: { readonly id: MemberId; readonly arrived: boolean }[] = [];
   removals = 0;
   history: PeerHost["history"] = {
@@ -57,6 +58,10 @@ export class RecordingHost implements PeerHost {
 
   reportUnreachable(id: MemberId): void {
     this.unreachable.push(id);
+  }
+
+  reportLost(id: MemberId): void {
+    this.lost.push(id);
   }
 
   reportSnapshot({ to: id }: Pick<Message, "to">, arrived: boolean): void {
