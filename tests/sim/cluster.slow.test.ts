@@ -3,7 +3,8 @@ import { describeSeeds } from "./cluster/seeds.ts";
 /**
  * Three and five whole members in one process, on a simulated clock, disks and network, under
  * crashes, partitions, lost and repeated messages and membership changes. Requests must be
- * linearizable, watches complete and in agreement, and the members' hashes equal in the end.
+ * linearizable, watches complete and in agreement, and the members' hashes equal in the end. No
+ * lease may end before the time that a renewal has promised.
  */
 describeSeeds({
   name: "a simulated cluster",
@@ -16,6 +17,9 @@ describeSeeds({
     "write",
     "crash",
     "partition",
+    "rejecting partition",
+    "lease renewed by a deposed leader",
+    "lease expired",
     "stream broken",
     "message repeated",
     "re-proposal",

@@ -45,6 +45,7 @@ export const FAULTS = {
   "follower stopped and continued": (context) => pause(context, "follower"),
   "leader cut off": (context) => cutOff(context, "leader"),
   "follower cut off": (context) => cutOff(context, "follower"),
+  "leader's connections rejected": rejectLeader,
   "leader heard by nobody": (context) => loseOneWay(context, "leader", "from"),
   "leader hears nobody": (context) => loseOneWay(context, "leader", "to"),
   "follower heard by nobody": (context) => loseOneWay(context, "follower", "from"),
@@ -116,6 +117,13 @@ export async function placeOf(member: ClusterMember): Promise<NetworkPlace> {
 async function cutOff(context: FaultContext, which: "leader" | "follower"): Promise<number> {
   const victim = await pick(context, which);
   context.network.cutOff([await placeOf(victim)]);
+  return await servedMeanwhile(context, victim);
+}
+
+/** To the followers this looks like a crash, but the leader lives on. */
+async function rejectLeader(context: FaultContext): Promise<number> {
+  const victim = await pick(context, "leader");
+  context.network.reject(await placeOf(victim));
   return await servedMeanwhile(context, victim);
 }
 

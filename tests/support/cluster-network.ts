@@ -44,6 +44,7 @@ export class PeerNetwork {
   /** Connections that began during the cut, and lead nowhere. */
   readonly #lost = new Set<Socket>();
   #lostPaths: readonly LostPath[] = [];
+  #rejected: NetworkPlace | undefined;
   /** The delay in each direction, from now on. */
   delayMs = 0;
   /** Is given the bytes that get lost. */
@@ -63,6 +64,16 @@ export class PeerNetwork {
     this.lose(places.flatMap((place) => [{ from: place }, { to: place }]));
   }
 
+  /** Resets a member's connections in both directions, as a firewall does that rejects them. */
+  reject(place: NetworkPlace): void {
+    this.#rejected = place;
+    for (const link of this.#links) {
+      if (!this.#isRejected(link)) continue;
+      link.outer.destroy();
+      link.inner.destroy();
+    }
+  }
+
   /** From now on bytes get lost on these paths, and on no others. */
   lose(paths: readonly LostPath[]): void {
     this.#lostPaths = paths;
@@ -79,6 +90,7 @@ export class PeerNetwork {
       return lost.request || lost.response;
     });
     this.#lostPaths = [];
+    this.#rejected = undefined;
     for (const { outer, inner } of broken) {
       outer.destroy();
       inner.destroy();
@@ -99,6 +111,10 @@ export class PeerNetwork {
       inner.destroy();
     }
     for (const socket of this.#lost) socket.destroy();
+  }
+
+  #isRejected({ target, caller }: LinkEnds): boolean {
+    return target === this.#rejected?.port || caller === this.#rejected?.id;
   }
 
   #discard(socket: Socket): void {
@@ -128,7 +144,9 @@ export class PeerNetwork {
       outer.off("data", onData);
       outer.pause();
       const caller = /^x-server-from: *([0-9a-f]+)/im.exec(head.toString("latin1"))?.[1] ?? "";
-      if (this.#lostOn({ target: port, caller }).request) {
+      if (this.#isRejected({ target: port, caller })) {
+        outer.resetAndDestroy();
+      } else if (this.#lostOn({ target: port, caller }).request) {
         this.#lost.add(outer);
         outer.once("close", () => this.#lost.delete(outer));
         this.onLost(head);

@@ -55,14 +55,15 @@ export class Faults {
     const victim = (world.chance(0.5) ? leader : undefined) ?? world.pick(machines)!;
     const others = machines.filter((machine) => machine !== victim);
     const draw = world.prng.below(keepsMembers ? 78 : 100);
+    const how = world.pick(["cut", "reject"] as const)!;
     if (draw < 16) this.crash(victim);
     else if (draw < 19) for (const machine of machines) this.crash(machine);
     else if (draw < 30) victim.stop();
-    else if (draw < 42) this.partition([victim], others);
-    else if (draw < 48) this.partition([victim, others[0]!], others.slice(1));
-    else if (draw < 52) this.partition([victim], [world.pick(others)!]);
-    else if (draw < 55) for (const { url } of others) network.cut(victim.url, url);
-    else if (draw < 58) for (const { url } of others) network.cut(url, victim.url);
+    else if (draw < 42) this.partition([victim], others, how);
+    else if (draw < 48) this.partition([victim, others[0]!], others.slice(1), how);
+    else if (draw < 52) this.partition([victim], [world.pick(others)!], how);
+    else if (draw < 55) for (const { url } of others) network[how](victim.url, url);
+    else if (draw < 58) for (const { url } of others) network[how](url, victim.url);
     else if (draw < 70) {
       network.lossRate = world.pick([0.01, 0.05, 0.2])!;
       network.repeatRate = world.pick([0, 0.05, 0.2])!;
@@ -107,12 +108,16 @@ export class Faults {
     return mode;
   }
 
-  partition(left: readonly Machine[], right: readonly Machine[]): void {
-    this.#world.reach("partition");
+  partition(
+    left: readonly Machine[],
+    right: readonly Machine[],
+    how: "cut" | "reject" = "cut",
+  ): void {
+    this.#world.reach(how === "cut" ? "partition" : "rejecting partition");
     for (const one of left) {
       for (const other of right) {
-        this.#cluster.network.cut(one.url, other.url);
-        this.#cluster.network.cut(other.url, one.url);
+        this.#cluster.network[how](one.url, other.url);
+        this.#cluster.network[how](other.url, one.url);
       }
     }
   }

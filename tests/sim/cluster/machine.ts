@@ -70,6 +70,8 @@ export interface MachineOptions {
   readonly events: EventEmitter<MachineEvents>;
   /** A stopped machine whose disk this one takes over. */
   readonly diskOf?: Machine | undefined;
+  /** By default the seed chooses it. */
+  readonly diskLatencyMsMax?: number;
   readonly backup?: SimulatedBackup | undefined;
   /** Errors with which its process may end, and is not started again. */
   readonly mayEndWith?: RegExp;
@@ -111,7 +113,7 @@ export class Machine {
     this.#options = options;
     this.url = options.url;
     const { diskOf } = options;
-    this.diskLatencyMsMax = diskOf?.diskLatencyMsMax ?? world.pick([1, 3, 3, 25])!;
+    this.diskLatencyMsMax = (diskOf ?? options).diskLatencyMsMax ?? world.pick([1, 3, 3, 25])!;
     this.node = diskOf?.node ?? this.#newDisk();
   }
 

@@ -48,9 +48,12 @@ export class Network<Listener> {
   lossRate = 0;
   /** The probability that a message arrives twice. */
   repeatRate = 0;
+  /** Is called by `reject`. Each open stream has one. */
+  readonly onReject = new Set<() => void>();
   readonly #world: World;
   readonly #latencyMs: number;
   readonly #cuts = new Set<string>();
+  readonly #rejections = new Set<string>();
 
   constructor(world: World, latencyMs: number) {
     this.#world = world;
@@ -68,6 +71,18 @@ export class Network<Listener> {
     this.#cuts.add(`${dialer} ${listener}`);
   }
 
+  /** Like `cut`, but the firewall resets the connections, so both ends notice at once. */
+  reject(dialer: string, listener: string): void {
+    this.#world.note("network", () => `rejects ${dialer} at ${listener}`);
+    this.#cuts.add(`${dialer} ${listener}`);
+    this.#rejections.add(`${dialer} ${listener}`);
+    for (const notify of [...this.onReject]) notify();
+  }
+
+  isRejected(dialer: string, listener: string): boolean {
+    return this.#rejections.size > 0 && this.#rejections.has(`${dialer} ${listener}`);
+  }
+
   isCut(dialer: string, listener: string): boolean {
     return this.#cuts.size > 0 && this.#cuts.has(`${dialer} ${listener}`);
   }
@@ -75,6 +90,7 @@ export class Network<Listener> {
   heal(): void {
     this.#world.note("network", () => "heals");
     this.#cuts.clear();
+    this.#rejections.clear();
     this.lossRate = 0;
     this.repeatRate = 0;
   }
@@ -128,18 +144,21 @@ export class Network<Listener> {
     return new Promise<Result>((resolve, reject) => {
       const timer = from.clock.after(timeoutMs, () => reject(TIMED_OUT));
       const respond = (settle: () => void) => {
-        if (this.isCut(from.url, url)) return;
+        const isRejected = this.isRejected(from.url, url);
+        if (this.isCut(from.url, url) && !isRejected) return;
         from.clock.after(this.delayMs(), () => {
           timer.clear();
-          settle();
+          if (isRejected) reject(RESET);
+          else settle();
         });
       };
       const fail = (error: unknown) => respond(() => reject(error));
       const reset = () => fail(RESET);
       const request = async () => {
+        if (this.isRejected(from.url, url)) return reset();
         const waitMs = this.isCut(from.url, url) ? RETRANSMIT_MS : 0;
         await pause(clock, waitMs + this.delayMs());
-        if (this.isCut(from.url, url)) return;
+        if (this.isCut(from.url, url)) return reset();
         const empty = this.empties.get(url);
         if (from.caller) empty?.called(from.caller);
         if (empty && serveEmpty && !this.#world.chance(this.lossRate)) {

@@ -1,6 +1,13 @@
 import { joinpb } from "@kvorum/api";
 import type { BackupStanding } from "@kvorum/backup";
-import { type ClusterId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
+import {
+  type ClusterId,
+  type LeaseId,
+  type MemberId,
+  messageOf,
+  pause,
+  rethrowInvariant,
+} from "@kvorum/base";
 import type { Message } from "@kvorum/raft";
 import {
   decodeMessage,
@@ -75,6 +82,14 @@ export class SimulatedPeerClient extends PeerClient {
     token: string | undefined,
   ): Promise<PromoteResponse> {
     return this.#ask(target, ({ host }) => host.promote(id, token));
+  }
+
+  override renewLeases(target: Target, ids: readonly LeaseId[]) {
+    return this.#ask(target, ({ host }) => host.renewLeases(ids));
+  }
+
+  override leaseKeepAlive(target: Target, id: LeaseId) {
+    return this.#ask(target, ({ host }) => host.leaseKeepAlive(id));
   }
 
   override async addressesOf({ url }: Target) {

@@ -3,6 +3,7 @@ import { Clients } from "./clients.ts";
 import { Damage } from "./damage.ts";
 import { Faults } from "./faults.ts";
 import { FormerCluster } from "./former-cluster.ts";
+import { LeaseHolders } from "./lease-holders.ts";
 import type { Machine } from "./machine.ts";
 import { Promises } from "./promises.ts";
 import { Repairs } from "./repairs.ts";
@@ -43,6 +44,8 @@ export async function runSeed(seed: number, options: SeedOptions): Promise<Map<s
   const watches = new Watches(world, Math.max(0, compacted));
   const clients = new Clients(world, cluster, watches);
   const faults = new Faults(world, cluster);
+  // Damage and other histories may take a lease away.
+  const holders = hasDamage || former ? undefined : new LeaseHolders(world, cluster);
   const damage = hasDamage ? new Damage({ world, cluster, faults, repairs }) : undefined;
   const strangers = options.hasStrangers
     ? new Strangers({ world, cluster, former: former!, faults, repairs })
@@ -67,6 +70,7 @@ export async function runSeed(seed: number, options: SeedOptions): Promise<Map<s
   for (let i = 0; i < FAULTS; i++) {
     // A fault matters most while requests are in flight.
     for (let burst = 0; burst < 6; burst++) clients.request();
+    for (const machine of cluster.serving) holders?.hold(machine).catch(world.fail);
     await world.run(world.prng.float() * world.pick([1, 10, 50])!);
     if (i === 0 && damage !== undefined) former?.comeBack();
     if (strangers !== undefined && world.chance(0.6)) strangers.inject();

@@ -32,6 +32,10 @@ export interface ClusterOptions {
   readonly hasJoin?: boolean;
   /** The machines have addresses of their own and the same port, so that a name can have several. */
   readonly hasHosts?: boolean;
+  /** The mean delay of a packet. By default the seed chooses it. */
+  readonly latencyMs?: number;
+  /** For every machine. */
+  readonly machine?: Partial<MachineOptions>;
   readonly backup?: SimulatedBackup | undefined;
   /** A stopped machine of another cluster, whose disk the first machine takes over. */
   readonly diskOf?: Machine;
@@ -56,7 +60,7 @@ export class SimulatedCluster {
     const { size, hasDamage, hasJoin, diskOf } = options;
     this.#options = options;
     this.#world = world;
-    this.network = new Network(world, world.pick([0.5, 2, 20])!);
+    this.network = new Network(world, options.latencyMs ?? world.pick([0.5, 2, 20])!);
     this.settings = {
       heartbeatIntervalMs: world.pick([100, 200, 200])!,
       preVote: world.chance(0.8),
@@ -169,6 +173,7 @@ export class SimulatedCluster {
       peerUrls,
       events: this.events,
       backup: this.#options.backup,
+      ...this.#options.machine,
       ...options,
     });
     this.machines.push(machine);

@@ -9,6 +9,8 @@ export interface StreamEnds {
   readonly reader: string;
   readonly writer: string;
   readonly deliver: (bytes: Buffer) => void;
+  /** Makes both ends check the stream now. */
+  readonly onReset: () => void;
 }
 
 /** The messages in flight on one connection, oldest first. */
@@ -23,9 +25,10 @@ interface Lane {
  * The two connections on which one member sends to another: appends on one, all else on the other.
  * Each keeps its order, as TCP does. A cut holds messages back until it heals or the stream times
  * out. A break loses the messages in flight, and each end notices it at its own next check.
+ * They notice a reset at once.
  */
 export class Stream {
-  isBroken = false;
+  #isBroken = false;
   readonly #world: World;
   readonly #network: Network<unknown>;
   readonly #ends: StreamEnds;
@@ -37,6 +40,30 @@ export class Stream {
     this.#network = network;
     this.#ends = ends;
     this.#aliveMs = world.clock.nowMs();
+    network.onReject.add(this.#resetIfRejected);
+  }
+
+  break(): void {
+    this.#isBroken = true;
+    this.#network.onReject.delete(this.#resetIfRejected);
+  }
+
+  /** Breaks it, as the end of a process or a rejecting firewall does. */
+  reset(): void {
+    this.break();
+    const { reader, writer, onReset } = this.#ends;
+    const isDropped =
+      this.#network.isCut(reader, writer) && !this.#network.isRejected(reader, writer);
+    if (!isDropped) onReset();
+  }
+
+  readonly #resetIfRejected = (): void => {
+    if (!this.#network.isRejected(this.#ends.reader, this.#ends.writer)) return;
+    this.#world.clock.after(this.#network.delayMs(), () => this.reset());
+  };
+
+  get isBroken(): boolean {
+    return this.#isBroken;
   }
 
   get hasMessagesInFlight(): boolean {
@@ -59,7 +86,7 @@ export class Stream {
     const nowMs = this.#world.clock.nowMs();
     const { reader, writer } = this.#ends;
     if (!this.#network.isCut(reader, writer)) this.#aliveMs = nowMs;
-    if (nowMs - this.#aliveMs > peerLimits.streamReadTimeoutMs) this.isBroken = true;
+    if (nowMs - this.#aliveMs > peerLimits.streamReadTimeoutMs) this.break();
     for (const lane of this.#lanes) this.#deliver(lane);
   }
 
@@ -68,7 +95,7 @@ export class Stream {
     for (; lane.due > 0 && !this.isBroken && !this.#network.isCut(reader, writer); lane.due--) {
       if (this.#world.chance(this.#network.lossRate)) {
         this.#world.reach("stream broken");
-        this.isBroken = true;
+        this.break();
       } else {
         deliver(lane.queue.shift()!);
       }

@@ -32,6 +32,11 @@ interface Remote {
   /** False if it is known only from its requests; it then gets posts, and no streams. */
   isPeer: boolean;
   isDialing: boolean;
+  dialedMs?: number;
+  /** The last dial got no response. */
+  isUnanswered?: boolean;
+  /** A stream has stood since the peer was last reported as lost. */
+  hadStream?: boolean;
   /** "due": another probe is to follow the one in flight. */
   probe?: "in flight" | "due" | undefined;
   outgoing?: Stream | undefined;
@@ -104,9 +109,12 @@ export class SimulatedTransport implements MemberTransport {
   removePeer(id: MemberId): void {
     const { incoming, outgoing } = this.#remotes.get(id) ?? {};
     this.#remotes.delete(id);
-    if (incoming) incoming.isBroken = true;
     // An orderly close still delivers what was written.
-    if (outgoing) this.#world.clock.after(this.#network.delayMs() * 3, () => breakStream(outgoing));
+    this.#world.clock.after(this.#network.delayMs() * 3, () => {
+      incoming?.reset();
+      outgoing?.reset();
+    });
+    incoming?.break();
   }
 
   send(messages: readonly Message[]): void {
@@ -215,8 +223,20 @@ export class SimulatedTransport implements MemberTransport {
     if (incoming?.isBroken) {
       remote.incoming = remote.activeSinceMs = remote.respondingSinceMs = undefined;
     }
-    if (remote.isPeer && !remote.incoming && !remote.isDialing) {
+    this.#reportIfLost(remote);
+    // The timer's period is the same, and must not be missed through rounding.
+    const isDue = this.clock.nowMs() - (remote.dialedMs ?? -Infinity) > peerLimits.redialMs - 1;
+    if (remote.isPeer && !remote.incoming && !remote.isDialing && isDue) {
       this.#dial(remote).catch(this.#world.fail);
+    }
+  }
+
+  #reportIfLost(remote: Remote): void {
+    if (remote.incoming || remote.outgoing) remote.hadStream = true;
+    else if (remote.hadStream && remote.isUnanswered) {
+      remote.hadStream = false;
+      this.#world.reach("peer lost");
+      this.host.reportLost(remote.id);
     }
   }
 
@@ -251,12 +271,20 @@ export class SimulatedTransport implements MemberTransport {
   async #dial(remote: Remote): Promise<void> {
     const deliver = (bytes: Buffer) => {
       if (this.#isCurrent(remote)) this.#step(decodeMessage(bytes));
-      else breakStream(stream);
+      else stream.break();
     };
-    const ends = { reader: this.url, writer: remote.url, deliver };
+    const onReset = () => {
+      if (this.#isCurrent(remote)) this.#check(remote);
+      const other = this.#network.listeners.get(remote.url);
+      if (other === undefined) return;
+      const self = other.#remotes.get(this.options.memberId);
+      if (self?.outgoing === stream) other.#check(self);
+    };
+    const ends = { reader: this.url, writer: remote.url, deliver, onReset };
     const stream = new Stream(this.#world, this.#network, ends);
     const { receipt } = remote.receipts;
     remote.isDialing = true;
+    remote.dialedMs = this.clock.nowMs();
     const greet = this.#greeting(remote);
     const serve = (other: SimulatedTransport) => {
       const { announcement, isRefused } = greet(other);
@@ -271,13 +299,15 @@ export class SimulatedTransport implements MemberTransport {
     const isHeard = response !== undefined && this.#isCurrent(remote);
     const isBelieved = isHeard && this.host.history.heard(remote.id, response.announcement);
     const outcome = isBelieved ? response.said : isHeard ? "refused" : "no response";
-    if (outcome !== "accepted" || !this.#isCurrent(remote)) breakStream(stream);
+    if (outcome !== "accepted" || !this.#isCurrent(remote)) stream.break();
     if (!this.#isCurrent(remote)) return;
     const nowMs = this.clock.nowMs();
     remote.respondingSinceMs =
       outcome === "no response" ? undefined : (remote.respondingSinceMs ?? nowMs);
     remote.activeSinceMs = outcome === "accepted" ? (remote.activeSinceMs ?? nowMs) : undefined;
     if (outcome === "accepted") remote.incoming = stream;
+    remote.isUnanswered = outcome === "no response";
+    this.#reportIfLost(remote);
     if (outcome === "removed") this.host.onRemoved();
   }
 
@@ -287,7 +317,7 @@ export class SimulatedTransport implements MemberTransport {
     const remote = this.#remote(memberId, reader.url);
     if (!remote?.isPeer) return "unknown";
     if (remote.outgoing?.hasMessagesInFlight) this.host.reportUnreachable(memberId);
-    if (remote.outgoing) breakStream(remote.outgoing);
+    remote.outgoing?.break();
     remote.outgoing = stream;
     remote.activeSinceMs ??= this.clock.nowMs();
     for (const again of remote.proposals.resume(receipt)) {
@@ -403,10 +433,6 @@ export class SimulatedTransport implements MemberTransport {
     this.#world.note(this.url, () => String(error));
     return false;
   }
-}
-
-function breakStream(stream: Stream): void {
-  stream.isBroken = true;
 }
 
 function describe({ type, from, term, logTerm, index, commit, reject, entries }: Message): string {
