@@ -118,7 +118,8 @@ export async function buildFromReceived(
     const wasThere = (await fs.stat(directory)) !== undefined;
     const backend = await engine.open({ directory, warn });
     // The engine has created an empty store, e.g. if an older release removed this as a leftover.
-    if (readPosition((bucket, key) => backend.get(bucket, key)).index === 0) {
+    // A store that has lost its last commits does not hold the snapshot either.
+    if (readPosition((bucket, key) => backend.get(bucket, key)).index < index) {
       await backend.close();
       // The next start would refuse that store, since engine.json doesn't name it.
       if (!wasThere) await removeStore({ fs, directory });

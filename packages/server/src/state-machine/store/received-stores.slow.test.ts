@@ -102,6 +102,17 @@ describe("a leader's records", () => {
     await found.backend.close();
   });
 
+  test("count as lost if they have gone back to an earlier index", async () => {
+    const stores = receiver();
+    await stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new")));
+    const { backend } = stores.take(INDEX)!;
+    const ops: Op[] = [];
+    writePosition((bucket, key, value) => ops.push({ bucket, key, value }), { index: 9, term: 3 });
+    await backend.commit(ops);
+    await backend.close();
+    await expect(buildFromReceived(context, INDEX)).rejects.toMatchObject({ isStoreLost: true });
+  });
+
   test("that break off, or stand for another index, leave nothing", async () => {
     const stores = receiver();
     const broken = stores.receive(INDEX, recordsOf(await leaderAt(INDEX, "new"), 100));
