@@ -16,6 +16,14 @@ export interface PrefixUsage {
   readonly revisions: number;
 }
 
+/** One limit of --limits-file, with its use. */
+export interface PrefixLimit {
+  readonly prefix: Bytes;
+  readonly unit: "bytes" | "keys";
+  readonly max: number;
+  readonly used: number;
+}
+
 export interface Usage {
   readonly revision: number;
   readonly total: PrefixUsage;
@@ -31,6 +39,7 @@ export interface Usage {
   readonly isCompacted: boolean;
   /** The user may read only some of the keys. */
   readonly isPartial: boolean;
+  readonly limits: readonly PrefixLimit[];
 }
 
 /** Since 1970, or this long ago by the member's clock. */
@@ -76,6 +85,12 @@ export class Diagnostics {
       retainedBytes: Number(response.retained_bytes ?? 0),
       isCompacted: Number(response.compact_revision ?? 0) >= Number(response.header?.revision),
       isPartial: response.partial === true,
+      limits: (response.limits ?? []).map(({ prefix, unit, max, used }) => ({
+        prefix: bytesFromBase64(prefix),
+        unit: unit === "keys" ? unit : "bytes",
+        max: Number(max ?? 0),
+        used: Number(used ?? 0),
+      })),
     };
   }
 
@@ -155,6 +170,7 @@ interface UsageResponse {
   readonly compact_revision?: string;
   readonly retained_bytes?: string;
   readonly partial?: boolean;
+  readonly limits?: readonly Partial<Record<keyof PrefixLimit, string>>[];
 }
 
 function prefixUsageOf(wire: WirePrefixUsage | undefined): PrefixUsage {

@@ -73,3 +73,12 @@ test("light prefixes beyond the limit show as their parent", async () => {
   });
   expect(traffic.prefixes).toHaveLength(ROWS_MAX);
 });
+
+test("slowed clients are added up over the members", async () => {
+  const traffic = await readerOf({
+    1: { slowed: [{ client: "ana", delayed: "2" }] },
+    2: { slowed: [{ client: "ana", delayed: "1", refused: "4" }] },
+    3: {},
+  }).read();
+  expect(traffic.slowed).toEqual([{ client: "ana", delayed: 3, refused: 4 }]);
+});

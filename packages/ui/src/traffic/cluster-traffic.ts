@@ -1,5 +1,7 @@
 import {
+  type Slowed,
   sumCounts,
+  sumSlowed,
   sumTrafficRows,
   type TrafficCounts,
   type TrafficRow,
@@ -32,6 +34,8 @@ export interface ClusterTraffic {
   readonly clients: readonly Load[];
   readonly methods: readonly Load[];
   readonly prefixes: readonly Load[];
+  /** The clients that the rates of --limits-file have slowed, most refusals first. */
+  readonly slowed: readonly Slowed[];
   readonly members: readonly MemberTraffic[];
   readonly isApproximate: boolean;
 }
@@ -74,12 +78,14 @@ export class TrafficReader {
       responses.flatMap((response) =>
         [response[name] ?? []].flat().map((row) => rowOf(row, response)),
       );
+    const slowed = responses.flatMap((response) => response.slowed ?? []);
     return {
       total: loadOf(sumCounts(rows("total"))),
       console: loadOf(sumCounts(rows("console"))),
       clients: merge(rows("clients"), "address"),
       methods: merge(rows("methods"), "method"),
       prefixes: merge(rows("prefixes"), "prefix"),
+      slowed: sumSlowed(slowed.map(slowedOf)).slice(0, ROWS_MAX),
       members: outcomes
         .map(({ outcome, ...member }) => ({
           ...member,
@@ -122,6 +128,13 @@ interface TrafficResponse {
   readonly methods?: readonly WireRow[];
   readonly prefixes?: readonly WireRow[];
   readonly approximate?: boolean;
+  readonly slowed?: readonly WireSlowed[];
+}
+
+type WireSlowed = Partial<Record<keyof Slowed, string>>;
+
+function slowedOf({ client = "", delayed = "0", refused = "0" }: WireSlowed): Slowed {
+  return { client, delayed: Number(delayed), refused: Number(refused) };
 }
 
 type Outcome = TrafficResponse | CallError | "unsupported";

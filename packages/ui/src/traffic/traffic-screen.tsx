@@ -1,4 +1,4 @@
-import { isRemainder } from "@kvorum/base/keyspace";
+import { isRemainder, type Slowed } from "@kvorum/base/keyspace";
 import type { ComponentChildren } from "preact";
 import { useCallback, useMemo } from "preact/hooks";
 import { CallError, Code } from "../api/call-error.ts";
@@ -45,8 +45,14 @@ export function TrafficScreen() {
   );
 }
 
+const SLOWED: readonly Column<Slowed>[] = [
+  { title: "Client", isText: true, cell: ({ client }) => nameText(client) },
+  { title: "Delayed", cell: ({ delayed }) => integerText(delayed) },
+  { title: "Refused", cell: ({ refused }) => integerText(refused) },
+];
+
 function Report({ traffic }: { readonly traffic: ClusterTraffic }) {
-  const { total, members } = traffic;
+  const { total, members, slowed } = traffic;
   const columns = (title: string, nameOf: (load: Load) => ComponentChildren): Column<Load>[] => [
     {
       title,
@@ -87,6 +93,7 @@ function Report({ traffic }: { readonly traffic: ClusterTraffic }) {
           </p>
         ) : null,
       )}
+      {slowed.length > 0 && <Table title="Slowed by a limit" rows={slowed} columns={SLOWED} />}
       <Table title="By client" rows={traffic.clients} columns={columns("Client", clientOf)} />
       <Table
         title="By prefix"

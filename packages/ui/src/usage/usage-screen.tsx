@@ -1,6 +1,6 @@
 import { useCallback } from "preact/hooks";
 import type { Bytes } from "../api/bytes.ts";
-import type { PrefixUsage, Usage } from "../api/diagnostics.ts";
+import type { PrefixLimit, PrefixUsage, Usage } from "../api/diagnostics.ts";
 import { keyText } from "../api/key-text.ts";
 import { Failure } from "../parts/failure.tsx";
 import { KeyLink } from "../parts/key-link.tsx";
@@ -91,6 +91,16 @@ const REVISIONS: Column<PrefixUsage> = {
   cell: (row) => integerText(row.revisions),
 };
 
+const amountText = (amount: number, { unit }: PrefixLimit) =>
+  unit === "bytes" ? bytesText(amount) : countText(amount, "key");
+
+const LIMITS: readonly Column<PrefixLimit>[] = [
+  { title: "Prefix", isText: true, cell: (row) => <KeyLink name={row.prefix} screen="usage" /> },
+  { title: "Full", cell: ({ used, max }) => (max === 0 ? "–" : <Share part={used} whole={max} />) },
+  { title: "Live", cell: (row) => amountText(row.used, row) },
+  { title: "Limit", cell: (row) => amountText(row.max, row) },
+];
+
 function Compaction({ usage }: { readonly usage: Usage }) {
   const { total, retainedBytes, isCompacted } = usage;
   return (
@@ -124,6 +134,7 @@ function Report({ usage }: { readonly usage: Usage }) {
         {integerText(usage.revision)}. <Compaction usage={usage} />
       </p>
       {usage.isPartial ? <p class="note">Only the keys that you may read are counted.</p> : null}
+      {usage.limits.length > 0 && <Table title="Limits" rows={usage.limits} columns={LIMITS} />}
       <Table
         title="By prefix"
         rows={others.revisions === 0 ? usage.prefixes : [...usage.prefixes, others]}
