@@ -30,17 +30,17 @@ inBrowser("the list keeps its place during a visit to another screen", async () 
   await row("place-155").click();
   await nextFrame();
   const scrollTop = () => page.evaluate('document.querySelector(".tree").scrollTop');
-  const before = await scrollTop();
-  expect(before).toBeGreaterThan(0);
+  expect(await scrollTop()).toBeGreaterThan(0);
+  const top = async () => (await row("place-155").boundingBox())!.y;
+  const before = await top();
   for (const name of ["Leases", "Keys"]) {
     await page.getByRole("link", { name, exact: true }).click();
     await expect.poll(() => page.title()).toContain(name);
   }
   await page.locator('.tree[aria-busy="false"]').waitFor();
-  expect([await scrollTop(), await row("place-155").getAttribute("tabindex")]).toEqual([
-    before,
-    "0",
-  ]);
+  await nextFrame();
+  expect([await top(), await row("place-155").getAttribute("tabindex")]).toEqual([before, "0"]);
+  expect(await paneText()).toContain("place-155");
   await cluster.call("kv/deleterange", { key: base64("place-"), range_end: base64("place.") });
 });
 

@@ -109,7 +109,7 @@ inBrowser("a leap of the revision has the list read again, and its field holds i
 
 inBrowser.each([
   [true, null, "Lag unknown. Uploaded by"],
-  [false, 0, "during a change of the leader"],
+  [false, 0, "No member uploads."],
 ])(
   "a backup with active=%s and the lag %s is not shown as good",
   async (isActive, lagSeconds, text) => {
@@ -124,13 +124,35 @@ inBrowser.each([
   },
 );
 
+inBrowser.each([
+  [{ lagSeconds: 0, lastError: "access denied" }, "The backup fails on"],
+  [{ lagSeconds: 600, lastError: null }, "behind"],
+])("a backup with %o gets a banner on other screens", async (backup, text) => {
+  await page.route("**/members", async (route) => {
+    const json = await (await route.fetch()).json();
+    json.members[0].backup = { isActive: true, revision: null, ...backup };
+    await route.fulfill({ json });
+  });
+  await cluster.open(page, "/leases");
+  await page.getByRole("alert").getByText(text).waitFor();
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 inBrowser("a learner that has yet to serve is not said to be down", async () => {
   const learner = { peerURLs: [`http://127.0.0.1:${await reservePort()}`], isLearner: true };
   const { member } = await cluster.call<{ member: { ID: string } }>("cluster/member/add", learner);
   onTestFinished(async () => void (await cluster.call("cluster/member/remove", { ID: member.ID })));
   await cluster.open(page, "/cluster");
   await expect.poll(textOf(".members")).toContain("Not serving yet");
-  expect(await textOf(".members")()).not.toContain("Does not answer");
+  expect(await textOf(".members")()).not.toMatch(/Does not answer|normal/);
+  // A learner that has published its address has served before.
+  await page.route("**/members", async (route) => {
+    const json = await (await route.fetch()).json();
+    for (const one of json.members) one.clientUrls.push("http://127.0.0.1:1");
+    await route.fulfill({ json });
+  });
+  await expect.poll(textOf(".members")).toContain("Does not answer");
+  await page.unrouteAll({ behavior: "wait" });
 });
 
 inBrowser(

@@ -74,7 +74,8 @@ inBrowser("a double click responds to no question that its first click has raise
   await clickAgain(button("Save"), button("Overwrite with mine"));
   expect(await paneText()).toContain("Somebody changed this key");
   await button("Overwrite with mine").evaluate((element) => element.removeAttribute("style"));
-  await clickAgain(button("Keep editing"), button("Discard"));
+  await clickAgain(button("Keep editing"), button("Discard …"));
+  expect(await button("Really discard your text").count()).toBe(0);
   expect(await editor().allInnerTexts()).toEqual(["mine"]);
   expect(await textAt(cluster, "clicked")).toBe("theirs");
 });

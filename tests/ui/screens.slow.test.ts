@@ -171,6 +171,9 @@ describe.each([
     await button("Bring back …").click();
     await page.getByRole("textbox", { name: "Value" }).getByText('{"rate": 1}').waitFor();
     expect(await page.getByLabel("Revision").inputValue()).toBe("");
+    await button("Discard …").click();
+    await button("Really discard your text").click();
+    await button("Edit").click();
     await button("Discard").click();
   });
 
@@ -230,9 +233,18 @@ describe.each([
 
   inBrowser("shows sizes and traffic, or says that the cluster has none", async () => {
     await put(cluster, "/big/blob", "x".repeat(50_000));
+    await page.route("**/diagnostics/usage", async (route) => {
+      const limits = [{ prefix: base64("/full/"), unit: "keys", max: "4", used: "3" }];
+      await route.fulfill({ json: { ...(await (await route.fetch()).json()), limits } });
+    });
     await cluster.open(page, "/usage");
     if (isEtcd()) await page.getByText("No member of this cluster reports sizes").waitFor();
-    else await page.getByRole("row").nth(1).getByRole("link", { name: "/big/" }).waitFor();
+    else {
+      const sizes = page.getByRole("table", { name: "By prefix" });
+      await sizes.getByRole("row").nth(1).getByRole("link", { name: "/big/" }).waitFor();
+      await page.getByRole("row", { name: "/full/ 75 % 3 keys 4 keys" }).waitFor();
+    }
+    await page.unrouteAll({ behavior: "wait" });
     await cluster.open(page, "/traffic");
     if (isEtcd()) await page.getByText("No member of this cluster counts traffic").waitFor();
     else await page.getByRole("cell", { name: "KV/Put" }).waitFor();
@@ -358,8 +370,8 @@ describe.each([
 
   inBrowser("keeps what was typed while one signs in again", async () => {
     page = await (await browser.newContext()).newPage();
-    // Otherwise the poll may find the token expired before the write does.
-    await page.route("**/api/summary", (route) => route.abort());
+    // Otherwise a poll may find the token expired before the write does.
+    await page.route("**/api/{summary,members}", (route) => route.abort());
     await cluster.open(page, "/keys/plain");
     await signIn("root", "r");
     await button("Edit").click();

@@ -155,8 +155,8 @@ describe("the next user of a tab", () => {
 
   inBrowser("does not send the write that was waiting for a sign-in", async () => {
     const { page } = await newTab();
-    // Otherwise the poll may find the token expired before the write does.
-    await page.route("**/api/summary", (route) => route.abort());
+    // Otherwise a poll may find the token expired before the write does.
+    await page.route("**/api/{summary,members}", (route) => route.abort());
     await page.goto(`${cluster.url}#/keys/%2Fapp%2Fshared`);
     await signIn(page, "root");
     await edit(page, "secret-draft");

@@ -4,6 +4,7 @@ import { SignIn } from "./access/sign-in.tsx";
 import { SignOutQuestion } from "./access/sign-out.tsx";
 import { UsersScreen } from "./access/users-screen.tsx";
 import { AlarmBanner } from "./cluster/alarms.tsx";
+import { BackupBanner } from "./cluster/backup.tsx";
 import { ClusterScreen } from "./cluster/cluster-screen.tsx";
 import type { SummaryResponse } from "./host-api.ts";
 import { KeysScreen } from "./keys/keys-screen.tsx";
@@ -69,6 +70,7 @@ export function WebConsole() {
         <ContactWarning summary={summary} />
         {/* The Cluster view shows the alarms itself, with a button to disarm them. */}
         <AlarmBanner alarms={screen === "cluster" ? [] : (summary.value?.alarms ?? [])} />
+        <BackupBanner />
         {session.isLocked ? null : <FailedWrites />}
         {session.isLocked || !isSigningOut.value ? null : (
           <SignOutQuestion onCancel={() => (isSigningOut.value = false)} />
@@ -85,15 +87,14 @@ export function WebConsole() {
 function Navigation({ screen }: { readonly screen: ScreenName }) {
   const { keys, live } = useShell();
   const marked = keys.drafts.unsaved.value.length > 0 ? "keys" : undefined;
+  const lastKeyOf = (name: ScreenName) =>
+    name === "keys" ? keys.openKey.value : name === "live" ? live.watched.value : undefined;
   return (
     <nav aria-label="Pages">
       {(Object.keys(TITLES) as ScreenName[]).map((name) => (
         <a
           key={name}
-          href={fragmentOfPlace({
-            screen: name,
-            key: (name === "live" && live.watched.value) || undefined,
-          })}
+          href={fragmentOfPlace({ screen: name, key: lastKeyOf(name) || undefined })}
           aria-current={name === screen ? "page" : undefined}
           aria-description={name === marked ? UNSAVED : undefined}
         >
@@ -195,8 +196,7 @@ const SUMMARY_EVERY_MS = 3_000;
 function useSummary(): Result<SummaryResponse> {
   const { gateway, place, keys } = useShell();
   const ask = useCallback(
-    (signal: AbortSignal) =>
-      gateway.host<SummaryResponse>("summary", { signal, isPolling: true, neverPrompts: true }),
+    (signal: AbortSignal) => gateway.summary({ signal, isPolling: true, neverPrompts: true }),
     [gateway],
   );
   const [result, askAgain] = usePolledResponse(ask, { everyMs: SUMMARY_EVERY_MS });

@@ -7,6 +7,9 @@ export interface Advice {
   readonly remedy: string;
 }
 
+/** The member has refused a call for the sake of a limit on its client, or of its own memory. */
+export const AT_LIMIT = /too many (watches|leases|open calls|snapshot)|no memory for more/;
+
 /** A part of the cluster's text -> what it means here. The first that fits counts. */
 const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
   [
@@ -22,6 +25,34 @@ const BY_TEXT: readonly (readonly [RegExp, Advice])[] = [
       what: "The database has reached its quota, so the cluster takes no writes.",
       remedy:
         "Delete or compact what is not needed. If the alarm then stays, defragment each member and disarm it on the Cluster page.",
+    },
+  ],
+  [
+    /corrupt cluster/,
+    {
+      what: "A member's data differs from the others', so the cluster refuses reads and writes.",
+      remedy: "Resolve the alarm on the Cluster page.",
+    },
+  ],
+  [
+    /^the prefix .* has a limit of/s,
+    {
+      what: "This write would exceed the limit of a prefix.",
+      remedy: "Delete keys under it, or ask for a higher limit. The Usage page shows the limits.",
+    },
+  ],
+  [
+    /too many (concurrent )?requests/,
+    {
+      what: "This client has exceeded its rate, or the member is overloaded.",
+      remedy: "Wait a moment, then try again.",
+    },
+  ],
+  [
+    AT_LIMIT,
+    {
+      what: "This client, or the member, is at a limit.",
+      remedy: "Close other tabs or clients and try again, or ask for a higher limit.",
     },
   ],
   [
@@ -146,7 +177,9 @@ const BY_CODE: Readonly<Record<number, Advice>> = {
 export const UNTRUSTED_CERTIFICATE = /certificate is not trusted \(.*?\): (.*?)\.?$/;
 
 /** An unknown error is shown with its own message, minus the "etcdserver: " prefix. */
-export function adviceFor({ code, message }: CallError): Advice {
+export function adviceFor({ code, message, hasAlarmEnded }: CallError): Advice {
+  if (hasAlarmEnded?.())
+    return { what: "The alarm that caused this has ended.", remedy: "Try again." };
   for (const [pattern, advice] of BY_TEXT) if (pattern.test(message)) return advice;
   const remedy = UNTRUSTED_CERTIFICATE.exec(message)?.[1];
   if (remedy)

@@ -21,6 +21,8 @@ export const Code = {
 export class CallError extends Error {
   /** One of `Code`, or another of gRPC's. */
   readonly code: number;
+  /** Set if an alarm has caused the error. A view that calls it is drawn again when it changes. */
+  hasAlarmEnded: (() => boolean) | undefined;
 
   constructor(code: number, message: string, options?: { readonly cause: unknown }) {
     super(message, options);

@@ -1,5 +1,7 @@
 import { SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
+import { failureText } from "./advice.ts";
+import { callErrorOf } from "./call-error.ts";
 import { Gateway, TIMEOUT_MS } from "./gateway.ts";
 import { SeenHistory } from "./seen-history.ts";
 import { Session } from "./session.ts";
@@ -137,4 +139,18 @@ test("the wait for a sign-in is outside a call's timeout", async () => {
   clock.advance(TIMEOUT_MS);
   session.signedIn("ana", "new");
   expect(await response).toEqual({ n: 1 });
+});
+
+test("an error tells of an alarm until a later summary has none", async () => {
+  const full = { code: 8, message: "etcdserver: mvcc: database space exceeded" };
+  const [none, raised] = [{ body: { alarms: [] } }, { body: { alarms: [{ alarm: "NOSPACE" }] } }];
+  const { gateway, clock } = consoleWith(none, { status: 429, body: full }, raised, none);
+  await gateway.summary({});
+  const error = callErrorOf(await gateway.call("kv/put", {}).catch((cause: unknown) => cause));
+  for (let poll = 0; poll < 2; poll++) {
+    expect(failureText(error)).toContain("takes no writes");
+    clock.advance(1);
+    await gateway.summary({});
+  }
+  expect(failureText(error)).toBe("The alarm that caused this has ended. Try again.");
 });

@@ -1,4 +1,6 @@
 import type { Clock } from "@kvorum/base";
+import { signal } from "@preact/signals";
+import type { SummaryResponse } from "../host-api.ts";
 import { CallError, Code, callErrorOf } from "./call-error.ts";
 import { readJsonLines } from "./json-lines.ts";
 import type { RangeResponse, TxnResponse, WatchCreateRequest, WatchResponse } from "./messages.ts";
@@ -38,6 +40,8 @@ export class Gateway {
   readonly #session: Session;
   readonly #activity: UserActivity;
   readonly #clock: Clock;
+  /** When the newest summary was asked for, if it had no alarm. */
+  readonly #alarmFreeAtMs = signal(-Infinity);
 
   constructor(session: Session, activity: UserActivity, clock: Clock) {
     this.#session = session;
@@ -114,6 +118,14 @@ export class Gateway {
     return this.#fetch(`api/${path}`, options, readResponse<T>);
   }
 
+  /** Reads the summary, which also tells earlier errors that their alarm has ended. */
+  async summary(options: CallOptions): Promise<SummaryResponse> {
+    const askedAtMs = this.#clock.nowMs();
+    const summary = await this.host<SummaryResponse>("summary", options);
+    this.#alarmFreeAtMs.value = summary.alarms.length === 0 ? askedAtMs : -Infinity;
+    return summary;
+  }
+
   /**
    * etcd checks no history, but its revision may be below one that was seen. A linearizable read
    * then tells a member that lags from a cluster that went back.
@@ -158,6 +170,10 @@ export class Gateway {
       const isIdle = options.isPolling === true && this.#activity.isIdle;
       const outcome = await this.#attempt(path, { ...options, token, isIdle }, read);
       if (!(outcome instanceof CallError)) return outcome;
+      if (/database space exceeded|corrupt cluster/.test(outcome.message)) {
+        const refusedAtMs = this.#clock.nowMs();
+        outcome.hasAlarmEnded = () => this.#alarmFreeAtMs.value > refusedAtMs;
+      }
       // Each member expires a simple token by itself, so only the host's refusal ends a session.
       const isExpired = token !== undefined && options.member === undefined;
       if (!needsUser(outcome) || (options.neverPrompts === true && !isExpired)) throw outcome;

@@ -1,11 +1,11 @@
 import { useCallback } from "preact/hooks";
 import type { MemberReport, MembersResponse, RaisedAlarm } from "../host-api.ts";
 import { Failure } from "../parts/failure.tsx";
-import { integerText, secondsText } from "../parts/number-text.ts";
 import { OldMark } from "../parts/read-at.tsx";
 import { usePolledResponse } from "../parts/use-response.ts";
 import { useShell } from "../shell.ts";
 import { memberText } from "./alarms.tsx";
+import { BackupStatus } from "./backup.tsx";
 import { Compaction } from "./compaction.tsx";
 import { MemberCard } from "./member-card.tsx";
 import { Plots } from "./plots.tsx";
@@ -132,39 +132,5 @@ function Alarm(props: {
         </button>
       </p>
     </div>
-  );
-}
-
-const LAG_SECONDS_MAX = 60;
-
-/** The continuous backup's lag and errors; nothing if no member has it on. */
-function BackupStatus({ members }: { readonly members: readonly MemberReport[] }) {
-  const all = members.flatMap(({ id, name, backup }) =>
-    backup === null ? [] : [{ ...backup, member: memberText(id, name) }],
-  );
-  if (all.length === 0) return null;
-  const uploader = all.find(({ isActive }) => isActive);
-  // The others learn of uploads late, so the smallest lag is the most accurate.
-  const lagSeconds =
-    uploader?.lagSeconds ?? Math.min(...all.map((of) => of.lagSeconds ?? Infinity));
-  const revision = uploader?.revision ?? Math.max(...all.map((of) => of.revision ?? 0));
-  const failing = all.filter(({ lastError }) => lastError !== null);
-  const isGood = uploader !== undefined && lagSeconds <= LAG_SECONDS_MAX && failing.length === 0;
-  return (
-    <section class="backup" aria-label="Backup">
-      <h2>Backup</h2>
-      <p class={isGood ? "health good" : "health bad"}>
-        Lag {lagSeconds === Infinity ? "unknown" : secondsText(lagSeconds)}
-        {revision === 0 ? "" : `, archived up to revision ${integerText(revision)}`}.{" "}
-        {uploader === undefined
-          ? "No member uploads at the moment. That is normal during a change of the leader."
-          : `Uploaded by ${uploader.member}.`}
-      </p>
-      {failing.map(({ member, lastError }) => (
-        <p key={member} class="failure">
-          <strong>Last error on {member}:</strong> {lastError}
-        </p>
-      ))}
-    </section>
   );
 }

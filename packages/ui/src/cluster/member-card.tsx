@@ -157,7 +157,7 @@ function Fact({ name, text }: { readonly name: string; readonly text: string }) 
 const UNKNOWN_HEALTH = { level: "limited", text: "Health unknown" };
 const JOINING = {
   level: "limited",
-  text: "Not serving yet, as is normal while it joins. If this lasts, read its log.",
+  text: "Not serving yet: it is catching up, or it doesn't run. Its log says which.",
 };
 
 function healthOf(member: MemberReport, alarms: readonly RaisedAlarm[]) {
@@ -177,9 +177,9 @@ function healthOf(member: MemberReport, alarms: readonly RaisedAlarm[]) {
   return { level: "good", text: "Healthy" };
 }
 
-/** A learner serves no client until it has caught up, so its silence proves nothing. */
-function isJoining({ isLearner, status }: MemberReport): boolean {
-  return isLearner && status === null;
+/** A learner publishes its client URLs once it has caught up. From then on, it should respond. */
+function isJoining({ isLearner, clientUrls }: MemberReport): boolean {
+  return isLearner && clientUrls.length === 0;
 }
 
 /** The member runs, but the console's host won't talk to it, or it has forgotten the sign-in. */

@@ -1,6 +1,7 @@
 import type { KeyValue } from "../api/store.ts";
 import { idText } from "../parts/number-text.ts";
 import { Difference } from "../values/difference.tsx";
+import { DiscardButton } from "./discard-button.tsx";
 import type { Draft } from "./draft.ts";
 import { keepFocusInPane } from "./keep-focus-in-pane.ts";
 
@@ -55,9 +56,7 @@ export function Conflict({ draft, current, onDiscard, onKeep }: ConflictProps) {
         <button type="button" class="main" onClick={() => draft.goOnEditing()}>
           Keep editing
         </button>
-        <button type="button" onClick={onDiscard}>
-          Discard mine
-        </button>
+        <DiscardButton label="Discard mine" draft={draft} onDiscard={onDiscard} />
       </p>
     </div>
   );

@@ -26,17 +26,17 @@ export function DeleteKey({ kv, onDone, onCancel }: DeleteKeyProps) {
     if (isDeleting.peek()) return;
     isDeleting.value = true;
     error.value = undefined;
-    let why: string | undefined;
+    let why: (() => string) | undefined;
     try {
       const result = await writes.delete(seen.peek());
       if (result.isDone || result.current === undefined) onDone();
       else {
         seen.value = result.current;
-        why = "Somebody changed this key meanwhile.";
+        why = () => "Somebody changed this key meanwhile.";
       }
     } catch (cause) {
       error.value = callErrorOf(cause);
-      why = failureText(error.value);
+      why = () => failureText(callErrorOf(cause));
     }
     isDeleting.value = false;
     if (why === undefined || keep.current?.isConnected) return;

@@ -8,6 +8,7 @@ import { Editor } from "../values/editor.tsx";
 import { jsonPieces } from "../values/json-pieces.ts";
 import { formsOf } from "../values/value-format.ts";
 import { Conflict } from "./conflict.tsx";
+import { DiscardButton } from "./discard-button.tsx";
 import type { Draft } from "./draft.ts";
 import { keepFocusInPane } from "./keep-focus-in-pane.ts";
 
@@ -82,9 +83,7 @@ export function DraftForm({ draft, isUnnamed = false, onSaved, onDiscard }: Draf
             One value a line
           </button>
         ) : null}
-        <button type="button" disabled={isSaving.value} onClick={onDiscard}>
-          Discard
-        </button>
+        <DiscardButton label="Discard" draft={draft} onDiscard={onDiscard} />
       </p>
     </form>
   );

@@ -32,7 +32,9 @@ export function KeysScreen() {
     return () => document.removeEventListener("keydown", onKeyDown);
   }, [keys]);
   useEffect(() => {
-    if (chosen !== undefined) keys.tree.peek().reveal(chosen);
+    // On a return from another screen, folders that the user has closed stay closed.
+    if (chosen !== undefined && chosen !== keys.openKey.peek()) keys.tree.peek().reveal(chosen);
+    keys.openKey.value = chosen;
   }, [keys, chosen]);
   const choose = (key: Bytes | undefined) => {
     // The place does not change if this key was chosen already.

@@ -52,7 +52,7 @@ export class KeysState {
   readonly isReading = signal(false);
   readonly drafts: Drafts;
   /** Deletes that failed after their question had gone, until the user dismisses them. */
-  readonly failedDeletes = signal<readonly { readonly key: Bytes; readonly why: string }[]>([]);
+  readonly failedDeletes = signal<readonly { readonly key: Bytes; why(): string }[]>([]);
   readonly sizes: TreeSizes;
   /** The search by part of a key, while its results are shown in place of the tree. */
   readonly partSearch = signal<KeySearch | undefined>(undefined);
@@ -66,6 +66,8 @@ export class KeysState {
   readonly refreshes = signal(0);
   /** The cluster's revision before and after its last leap, until the user's next refresh. */
   readonly leap = signal<{ readonly from: number; readonly to: number } | undefined>(undefined);
+  /** The key that was open last, which the link to this screen leads back to. */
+  readonly openKey = signal<Bytes | undefined>(undefined);
   /** Where the user has left the list. */
   readonly listPlace = { scrollTop: 0, rowId: "" };
   readonly #clock: Clock;

@@ -24,7 +24,7 @@ export function FailedWrites() {
       })}
       {failedDeletes.value.map((failed) => (
         <p key={failed} class="failure" role="alert">
-          <strong>Delete failed:</strong> <KeyLink name={failed.key} />. {failed.why}{" "}
+          <strong>Delete failed:</strong> <KeyLink name={failed.key} />. {failed.why()}{" "}
           <button
             type="button"
             class="link"

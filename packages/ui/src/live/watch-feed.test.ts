@@ -138,6 +138,16 @@ describe("a watch", () => {
     expect(lines.join()).not.toContain("Reconnected");
   });
 
+  test.each([
+    'too many watches: client "ana" may have 1 at this member',
+    "the member has no memory for more watches: cancel some, or give it more memory",
+  ])("ends if %j persists, and reports no lost connection", async (reason) => {
+    const refused = [new CallError(Code.cancelled, reason)];
+    expect(await follow(Array(20).fill(refused))).toMatchObject({ ends: refused, lines: [] });
+    const passed = await follow([refused, [created(4), put(5)]]);
+    expect([passed.ends, passed.lines[1]]).toEqual([[], "changed 5"]);
+  });
+
   test("ends with a refusal that waiting can't help", async () => {
     const denied = new CallError(Code.permissionDenied, "etcdserver: permission denied");
     const { ends, starts } = await follow([[denied]]);

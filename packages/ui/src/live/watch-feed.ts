@@ -1,4 +1,5 @@
 import type { Clock } from "@kvorum/base";
+import { AT_LIMIT } from "../api/advice.ts";
 import { type Bytes, bytesToBase64 } from "../api/bytes.ts";
 import { type CallError, Code, callErrorOf } from "../api/call-error.ts";
 import type { WatchCreateRequest, WatchResponse } from "../api/messages.ts";
@@ -42,6 +43,8 @@ export interface WatchFeedOptions extends KeyRange {
 const RETRY_MS = [250, 1_000, 2_000, 5_000] as const;
 /** Consecutive refusals by learners to ignore: each retry goes to the host's next endpoint. */
 const LEARNERS_MAX = 8;
+/** Consecutive refusals at a limit to ignore: the member may still count the previous watch. */
+const REFUSALS_MAX = 2;
 
 /**
  * Follows the changes of a range without gaps: after a disconnect it resumes after the last
@@ -58,6 +61,7 @@ export class WatchFeed {
   #replayedUpTo = 0;
   #failures = 0;
   #learners = 0;
+  #refusals = 0;
   /** Whether changes come with their old values. */
   #wantsBefore = true;
   #brokeAtMs: number | undefined;
@@ -88,13 +92,14 @@ export class WatchFeed {
           );
           continue;
         }
-        if (isTooLong || LASTING.includes(failure.code)) {
+        this.#refusals = AT_LIMIT.test(failure.message) ? this.#refusals + 1 : 0;
+        if (isTooLong || this.#refusals > REFUSALS_MAX || LASTING.includes(failure.code)) {
           onEnd(failure);
           return;
         }
       }
       if (this.#aborter.signal.aborted) return;
-      if (this.#brokeAtMs === undefined) {
+      if (this.#brokeAtMs === undefined && this.#refusals === 0) {
         this.#brokeAtMs = clock.nowMs();
         this.#say("note", "The connection was lost. Reconnecting …");
       }
@@ -141,6 +146,7 @@ export class WatchFeed {
     this.#brokeAtMs = undefined;
     this.#failures = 0;
     this.#learners = 0;
+    this.#refusals = 0;
   }
 
   #take({ header, events = [], created }: WatchResponse): void {
