@@ -52,9 +52,15 @@ test("a cluster is founded, grows, heals and shrinks with one set of options", a
   expect(after).toEqual({ ...before, m0: { ...before.m0, ID: after.m0!.ID } });
   expect(after.m0!.ID).not.toBe(before.m0!.ID);
 
-  await healed.leave();
+  // Its former directory comes back, as a volume that is mounted late does.
+  await healed.stop();
+  const returned = await cluster.start(0, { ...options, dataDir: cluster.dataDir(9) });
+  expect([before.m0!.ID, after.m0!.ID]).not.toContain((await membersOf(returned)).m0!.ID);
+  expect(cluster.logs[0]).toMatch(/"old-data":"[^"]+member\/replaced-/);
+
+  await returned.leave();
   expect(Object.keys(await membersOf(unlisted)).sort()).toEqual(["m1", "m2", "m3"]);
-  expect([cluster.faults, await healed.health()]).toMatchObject([[], { reason: "STOPPED" }]);
+  expect([cluster.faults, await returned.health()]).toMatchObject([[], { reason: "STOPPED" }]);
   for (const dataDir of [cluster.dataDir(0), cluster.dataDir(9)]) {
     await expect(cluster.start(0, { ...options, dataDir })).rejects.toThrow(
       "removed from its cluster; to join again, start it with an empty data directory",

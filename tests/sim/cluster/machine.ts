@@ -17,6 +17,7 @@ import type {
 import { RepairError } from "../../../packages/server/src/operations/repair/repair-error.ts";
 import type { Member } from "../../../packages/server/src/process/member/member.ts";
 import type { PeerTransportOptions } from "../../../packages/server/src/replication/peer/peer-transport.ts";
+import { StartAgain } from "../../../packages/server/src/shared/start-error.ts";
 import { isCorruption } from "../../../packages/server/src/state-machine/store/is-corruption.ts";
 import type { SimulatedStore } from "../../support/simulated-engine.ts";
 import { PATHS, SimulatedMember } from "../../support/simulated-member.ts";
@@ -292,6 +293,12 @@ export class Machine {
   /** The process ends by itself, and its supervisor starts another. */
   #exit(process: Process, what: string, error: unknown): void {
     if (process !== this.#process) return;
+    if (error instanceof StartAgain) {
+      // `startMember` stops the member gracefully first.
+      this.crash("keep");
+      this.start(process.flags);
+      return;
+    }
     if (this.#options.mayEndWith?.test(messageOf(error))) {
       this.#world.note(this.url, () => `exits: ${messageOf(error)}`);
       this.crash("keep");

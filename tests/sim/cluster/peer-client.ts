@@ -52,13 +52,17 @@ export class SimulatedPeerClient extends PeerClient {
   }
 
   override getMembers(urls: readonly string[], timeoutMs: number): Promise<RemoteCluster> {
-    const ask = (url: string) =>
-      this.#ask({ url, timeoutMs }, ({ host, options: { clusterId } }) => {
-        const members = structuredClone(host.members());
-        if (members.length === 0) throw new PeerError("REFUSED", "it knows no members yet");
-        return { clusterId, members };
-      });
-    return Promise.any(urls.map(ask));
+    return Promise.any(urls.map((url) => this.getMembersAt({ url, timeoutMs }))).catch(() => {
+      throw new PeerError("UNREACHABLE", "could not retrieve cluster information");
+    });
+  }
+
+  override getMembersAt(target: Target): Promise<RemoteCluster> {
+    return this.#ask(target, ({ host, options: { clusterId, memberId } }) => {
+      const members = structuredClone(host.members());
+      if (members.length === 0) throw new PeerError("REFUSED", "it knows no members yet");
+      return { clusterId, responderId: memberId, members };
+    });
   }
 
   override getVersion(target: Target) {

@@ -32,6 +32,8 @@ export const MEMBER_FILES = {
   switching: "switching",
   /** A salvage is replacing the WAL and the store with those of a new history. */
   salvaging: "salvaging",
+  /** The next start moves the data aside, and joins anew; see set-aside.ts. */
+  replacing: "replacing",
 
   // Records that a member can do without.
   /** When the store last passed a scrub. */
@@ -48,6 +50,8 @@ export const MEMBER_FILES = {
   oldStore: "corrupt-",
   /** Followed by a time: the data directory before a salvage with a loss. */
   salvaged: "salvaged-",
+  /** Followed by a time: the data directory of a former id of this member. */
+  replaced: "replaced-",
   /** etcd's database from before the adoption. */
   keptDatabase: "etcd-backup.db",
 } as const;

@@ -18,6 +18,7 @@ import {
 } from "./data-dir-paths.ts";
 import { keepEtcdOut, refuseForeignData } from "./foreign-data.ts";
 import { displacedOf } from "./removal-watch.ts";
+import { setAsideIfMarked } from "./set-aside.ts";
 import { fromSystemError, StorageError } from "./storage-error.ts";
 import {
   type EngineFile,
@@ -95,6 +96,8 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
   try {
     directories.use(fs.holdDirectory(paths.memberDirectory));
     if (!options.finishesSalvage) await refuseUnfinishedSalvage(fs, paths);
+    const lockWal = () => lock(paths.walDirectory).catch(ofLog(paths.walDirectory));
+    await setAsideIfMarked(fs, paths, lockWal);
     const { isRestart, directory, ...stored } = await prepare(paths, options);
     const engineDirectory = join(paths.memberDirectory, directory);
     // The store may be a volume of its own. Somebody else's engine may swap its directory itself.
@@ -105,7 +108,7 @@ export async function openDataDir(options: OpenDataDirOptions): Promise<DataDir>
       hasWal: isRestart,
       storedEngine: stored,
       async lockLog() {
-        held.push(await lock(paths.walDirectory).catch(ofLog(paths.walDirectory)));
+        held.push(await lockWal());
         directories.use(fs.holdDirectory(paths.walDirectory));
       },
       displaced: () =>

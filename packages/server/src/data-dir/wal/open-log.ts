@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { type Clock, type File, type FileSystem, type LogIndex, syncNames } from "@kvorum/base";
 import type { Entry, HardState } from "@kvorum/raft";
+import { MEMBER_FILES } from "../data-dir-paths.ts";
 import { SEGMENT_BYTES, ZERO_AT_START_BYTES } from "../limits.ts";
 import { fromSystemError, StorageError } from "../storage-error.ts";
 import { HISTORY_MARK_NAME, removeHistoryMark } from "./history-mark.ts";
@@ -95,6 +96,7 @@ export async function createLog(options: CreateWalOptions): Promise<LogEnd> {
 
 /** Whether a file may be in a directory that gets a new WAL. A fresh volume has lost+found. */
 export function isNoLogData(name: string): boolean {
+  if (name.startsWith(MEMBER_FILES.replaced)) return true;
   return name === HISTORY_MARK_NAME || /^(lock|lost\+found)$|\.(tmp|broken)$/.test(name);
 }
 

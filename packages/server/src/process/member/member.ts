@@ -331,8 +331,12 @@ export class Member {
     await this.#scrub.scrubber.start();
   }
 
-  /** The other members no longer respond, so calls that wait for them would only delay the stop. */
   #removed(): void {
+    if (!this.joinAndLeave.rejoinsIfReplaced(() => this.#endAsRemoved())) this.#endAsRemoved();
+  }
+
+  /** The other members no longer respond, so calls that wait for them would only delay the stop. */
+  #endAsRemoved(): void {
     this.#log.removed();
     if (!this.joinAndLeave.removed()) this.#parts.options.onRemoved();
     this.#leases.stop();

@@ -69,7 +69,7 @@ export function describe({ id, name, peerUrls }: ClusterMember): string {
   return `${hexId(id)} (${name === "" ? "never started" : goQuote(name)}, at ${peerUrls.join()})`;
 }
 
-function hasName({ name }: ClusterMember, joiner: joinpb.JoinRequest): boolean {
+export function hasName({ name }: ClusterMember, joiner: { readonly name: string }): boolean {
   return name === joiner.name || name === joiner.name + STAYS_LEARNER;
 }
 
