@@ -112,7 +112,8 @@ export class Kv {
 
   /**
    * Reads all keys with a prefix in order, with a request for each page. All pages are of one
-   * revision, which their headers name. There is at least one.
+   * revision, which their headers name. There is at least one. A page that the member refuses as
+   * "too many requests" is asked for again, for up to `options.timeoutMs`.
    * @throws ClientError with the refusal "compacted" if that revision is compacted meanwhile
    */
   pages(prefix: Bytes, options: PagesOptions = {}): AsyncGenerator<GetResponse, void, undefined> {

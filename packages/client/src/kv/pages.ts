@@ -2,6 +2,7 @@ import { ClientError } from "../client-error.ts";
 import type { CallOptions } from "../client-options.ts";
 import { limits } from "../limits.ts";
 import type { GetResponse } from "../responses.ts";
+import { retryOnOverload } from "../retry/retry-on-overload.ts";
 import type { Kv } from "./kv.ts";
 import { type Bytes, type GetOptions, keyRange } from "./ops.ts";
 
@@ -22,7 +23,9 @@ export async function* pagesOf(
   }
   let { key, rangeEnd } = keyRange(prefix, { prefix: true });
   for (;;) {
-    const page = await kv.get(key, { ...options, rangeEnd, limit, revision });
+    // Under a read rate, a page is refused until the one before it is paid for.
+    const read = () => kv.get(key, { ...options, rangeEnd, limit, revision });
+    const page = await retryOnOverload(read, options.timeoutMs ?? Number.POSITIVE_INFINITY);
     revision ||= page.header.revision;
     const last = page.more ? page.kvs.at(-1) : undefined;
     // The caller may change the page.

@@ -60,6 +60,13 @@ test("an observer outlives a read that is turned away", async () => {
   expect((await client.election("l").observe().next()).value?.kv.createRevision).toBe(7);
 });
 
+test("a paged list outlives a refusal, but not its own time-out", async () => {
+  const client = await clientOf(everyOther("etcdserver: too many requests"));
+  expect(await Array.fromAsync(client.kv.pages("l/"))).toMatchObject([{ kvs: [own] }]);
+  const busy = await clientOf(() => "etcdserver: too many requests");
+  await expect(busy.kv.pages("l/", { timeoutMs: 200 }).next()).rejects.toThrow();
+});
+
 test("a lock outlives proposals that were dropped", async () => {
   const client = await clientOf(everyOther("raft proposal dropped"));
   expect(await client.tryLock("l")).toMatchObject({ createRevision: 7 });

@@ -5,13 +5,16 @@ import { backOff } from "./back-off.ts";
 import { isTransientRefusal } from "./retries.ts";
 
 /**
- * Retries a lock or election call while the member rejects it as overloaded or drops the proposal.
- * A lock's caller expects to wait, and a failure would cost its position in the queue.
+ * Retries a call of a lock, an election or a paged list while the member rejects it as overloaded
+ * or drops the proposal. A failure would cost the position in the queue, or the pages read so far.
  * @param call ends the retries through its own signal
- * @throws what `call` throws; an overload error only after `limits.overloadWaitMsMax`
+ * @throws what `call` throws; an overload error only after `waitMsMax`
  */
-export async function retryOnOverload<Result>(call: () => Promise<Result>): Promise<Result> {
-  const endMs = nodeClock.nowMs() + limits.overloadWaitMsMax;
+export async function retryOnOverload<Result>(
+  call: () => Promise<Result>,
+  waitMsMax: number = limits.overloadWaitMsMax,
+): Promise<Result> {
+  const endMs = nodeClock.nowMs() + waitMsMax;
   for (;;) {
     try {
       return await call();
