@@ -44,6 +44,25 @@ test("all keys are optional, names stay text, and anchors work", () => {
 });
 
 test.each([
+  ["[fd00::ab]", "fd00::ab"],
+  ["FD00:0:0:0:0:0:0:00AB", "fd00::ab"],
+  ["fe80::1%eth0", "fe80::1"],
+  ["::ffff:10.0.0.2", "10.0.0.2"],
+  ["[::FFFF:a00:2]", "10.0.0.2"],
+  ["010.000.000.002", "10.0.0.2"],
+  ["system:Node", "system:Node"],
+  ["AB:CD:EF", "AB:CD:EF"],
+])("the client %s is read as %s", (written, name) => {
+  expect(read(`clients: { "${written}": { leases: 1 } }`)).toEqual([`${name} leases 1`]);
+});
+
+test("two spellings of one address are refused", () => {
+  expect(read('clients:\n  "::1": {}\n  "[0::1]": {}')).toContain("line 3: ");
+});
+
+test.each([
+  ['"*"', "10.0.0.2:41234", 'line 5: "10.0.0.2:41234" matches only itself: write the address'],
+  ['"*"', '"http://[::1]"', 'line 5: "http://[::1]" matches only itself: write the address'],
   ["500MB", "500M", 'line 2: bytes can\'t be "500M": write a size such as 500MB'],
   ["500MB", "500.000", "line 2: bytes can't be"],
   ["500MB", "", "line 2: bytes can't be empty"],

@@ -98,7 +98,14 @@ function readRules(content: unknown): Rules {
       const reason = `${section} has ${entries.size} entries, but may have ${limitBounds.entriesMax}`;
       throw new Mistake([section], `${reason}: remove some`);
     }
-    return new Map([...entries].map(([name, rule]) => [name, readRule(rule, [section, name])]));
+    const rules = new Map<string, Record<string, Limit>>();
+    for (const [written, rule] of entries) {
+      const name = section === "clients" ? canonicalAddress(written) : written;
+      if (rules.has(name))
+        throw new Mistake([section, written], `${goQuote(name)} has two entries: remove one`);
+      rules.set(name, readRule(rule, [section, written]));
+    }
+    return rules;
   };
   return { prefixes: read("prefixes"), clients: read("clients") };
 }
@@ -115,10 +122,23 @@ function readRule(content: unknown, path: readonly [Section, string]): Record<st
   return Object.fromEntries(limits);
 }
 
+/** Spells an IP address as a member names its clients, but without a zone. Other names stay. */
+function canonicalAddress(name: string): string {
+  if (/^\d{1,3}(\.\d{1,3}){3}$/.test(name)) return name.split(".").map(Number).join(".");
+  const bare = /^\[?([\da-f:.]+)(%[^\]]+)?\]?$/i.exec(name)?.[1];
+  const ipv6 = URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1);
+  const mapped = /^::ffff:(\w+):(\w+)$/.exec(ipv6 ?? "");
+  if (mapped === null) return ipv6 ?? name;
+  const halves = mapped.slice(1).map((half) => Number.parseInt(half, 16));
+  return halves.flatMap((half) => [half >> 8, half & 255]).join(".");
+}
+
 /** Finds the names that are meant as something else, and would silently limit nothing. */
 function remedyForName(section: Section, name: string): string | undefined {
   if (/^[\u2018\u2019\u201c-\u201e]/.test(name)) return "use plain quotes";
   if (section === "prefixes") return name.endsWith("*") ? 'leave out the "*"' : undefined;
+  if (/^https?:\/\/[\d[]|^(\d+(\.\d+){3}|\[.*\]):\d+$/.test(name))
+    return "write the address without a scheme and a port";
   if (name === OTHER_CLIENTS || !/\*|^[\da-f]*[.:][\da-f.:]*\/\d+$/i.test(name)) return undefined;
   return 'name each client, or write "*" for all others';
 }
