@@ -61,3 +61,18 @@ test("the log names the client that holds most, once a minute as a warning and a
   expect(lines).toMatchObject([largest, largest, largest]);
   expect(lines.map(({ refusing }) => refusing)).toEqual([undefined, "leases", "leases"]);
 });
+
+test("leases that other members have granted leave the reserve to this member's clients", () => {
+  const { memory, take } = memoryOf();
+  let leaseBytes = 0;
+  memory.track("leases", { holders: new Holders(), usedBytes: () => leaseBytes });
+  take("watchers", "ann", 8_000);
+  leaseBytes = BUDGET_BYTES;
+  expect(["ann", "bob", "eve"].map((client) => take("watchers", client))).toEqual([0, 800, 640]);
+  expect(memory.admits("leases", "joe", 1)).toBe(true);
+  // Leases outlast restarts and are on all members, so their own bound stays.
+  leaseBytes = BUDGET_BYTES * 1.25;
+  expect([memory.admits("leases", "joe", 1), take("watchers", "joe")]).toEqual([false, 512]);
+  leaseBytes = BUDGET_BYTES / 2;
+  expect(take("watchers", "tim")).toBe(409);
+});

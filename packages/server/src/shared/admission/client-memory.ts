@@ -45,6 +45,10 @@ export class ClientMemory {
   readonly #uses = new Map<Holding, HoldingUse>();
   /** When the log last had a refusal of each kind, and a warning. */
   readonly #loggedMs = new Map<Holding | undefined, number>();
+  /** The bytes that no known client held at the last look: the leases of other members' clients. */
+  #foreignBytes = 0;
+  /** The part of them that came beyond the budget. Nothing admitted it, so it takes no reserve. */
+  #excessBytes = 0;
 
   constructor(bytesMax: number, parts: { readonly logger: Logger; readonly clock: Clock }) {
     this.#bytesMax = bytesMax;
@@ -73,12 +77,23 @@ export class ClientMemory {
   admits(kind: Holding, client: string, bytes: number): boolean {
     const totalBytes = this.#totalBytes() + bytes;
     if (totalBytes <= this.#bytesMax * serverLimits.clientsWarningFraction) return true;
-    const freeBytes = this.#bytesMax * (1 + RESERVE_FRACTION) - totalBytes;
+    this.#followForeign(totalBytes - bytes);
+    const countedBytes = Math.max(totalBytes - this.#excessBytes, this.usedBytes(kind) + bytes);
+    const freeBytes = this.#bytesMax * (1 + RESERVE_FRACTION) - countedBytes;
     const isAdmitted =
       this.usedBytes(kind) + bytes <= this.limitBytes(kind) ||
       fitsReserve({ held: this.#heldBytes(kind, client) + bytes, free: freeBytes });
     this.#log(isAdmitted ? undefined : kind);
     return isAdmitted;
+  }
+
+  #followForeign(totalBytes: number): void {
+    const leases = this.#uses.get("leases");
+    const ownBytes = leases === undefined ? 0 : leases.holders.total * (leases.bytesEach ?? 1);
+    const foreignBytes = this.usedBytes("leases") - ownBytes;
+    const excessBytes = this.#excessBytes + foreignBytes - this.#foreignBytes;
+    this.#excessBytes = Math.max(0, Math.min(excessBytes, totalBytes - this.#bytesMax));
+    this.#foreignBytes = foreignBytes;
   }
 
   #totalBytes(): number {
