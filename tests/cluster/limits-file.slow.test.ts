@@ -43,6 +43,33 @@ test("a prefix's count follows other members, a restart and a leader's snapshot"
   expect(cluster.faults).toEqual([]);
 });
 
+test("in a cluster, reads that start together keep to the rate, and a new lock can be unlocked", async () => {
+  const cluster = await EmbeddedCluster.reserve(3);
+  const { path } = limitsFile(
+    'clients:\n  "*": { writes-per-second: 0.001, read-bytes-per-second: 2kB }',
+  );
+  const flags = { "initial-cluster": cluster.initialCluster() };
+  const [free, ...limited] = await Promise.all(
+    [0, 1, 2].map((i) =>
+      cluster.start(i, { flags: { ...flags, ...(i > 0 && { "limits-file": path }) } }),
+    ),
+  );
+  await free!.client.kv.put("k/1", "x".repeat(500_000));
+  for (const [i, { client }] of limited.entries()) {
+    for (let gets = 0; gets < 10; gets++) await client.kv.get("small");
+    const read = () => (i === 0 ? client.kv.get("k/1") : client.kv.get("k/", { prefix: true }));
+    const outcomes = await Promise.allSettled([read(), read(), read()]);
+    expect(outcomes.map(({ status }) => status)).toEqual(["fulfilled", "rejected", "rejected"]);
+  }
+  // The member may not have applied the lock yet.
+  const { ID } = await free!.client.lease.grant(600);
+  for (const { client } of limited) await client.kv.put("debt", "");
+  for (let i = 0; i < 10; i++) {
+    await free!.client.kv.put("lock", "", { lease: ID });
+    expect((await limited[i % 2]!.client.kv.delete("lock")).deleted).toBe(1);
+  }
+});
+
 const apiServer = findApiServer();
 const NAMESPACE = "/api/v1/namespaces/kube-public";
 
@@ -53,7 +80,7 @@ testUnless(
 )(
   "a flood of Kubernetes' events is refused, while pods are created and no alarm is raised",
   async () => {
-    const { path } = limitsFile("prefixes:\n  /registry/events/: { bytes: 1MB }");
+    const { path, write } = limitsFile("prefixes:\n  /registry/events/: { bytes: 1MB }");
     const cluster = await TestCluster.start({
       programs: [kvorumOn("lmdb")],
       args: [`--limits-file=${path}`, "--quota-backend-bytes=12000000"],
@@ -75,7 +102,7 @@ testUnless(
     });
     const pod = {
       metadata: { generateName: "web-" },
-      spec: { containers: [{ name: "web", image: "web" }] },
+      spec: { nodeName: "node", containers: [{ name: "web", image: "web" }] },
     };
     const post = (name: string) => api.ask("POST", `${NAMESPACE}/events`, eventOf(name));
 
@@ -103,6 +130,20 @@ testUnless(
     await api.ask("PUT", `${NAMESPACE}/events/${created[0]}`, eventOf(created[0]!, 2));
     await api.ask("DELETE", `${NAMESPACE}/events/${created[0]}`);
     await post("later");
+
+    // The API server marks a pod on a node before it deletes it.
+    write("prefixes:\n  /registry/pods/: { bytes: 1kB }");
+    const create = () => api.ask("POST", `${NAMESPACE}/pods`, pod).catch(String);
+    await expect.poll(create, { timeout: DEADLINE_MS }).toContain("has a limit of 1000 bytes");
+    const [{ metadata }] = JSON.parse(await api.ask("GET", `${NAMESPACE}/pods`)).items;
+    const marked = await api.ask("DELETE", `${NAMESPACE}/pods/${metadata.name}`);
+    expect(marked).toContain("deletionTimestamp");
+
+    write('clients:\n  "*": { read-bytes-per-second: 1 }');
+    const read = () => api.ask("GET", `${NAMESPACE}/events/later`).catch(String);
+    await expect.poll(read, { timeout: DEADLINE_MS }).toContain("too many requests");
+    for (const probe of ["/livez/etcd", "/readyz/etcd-readiness"])
+      expect(await api.ask("GET", probe)).toBe("ok");
   },
   300_000,
 );

@@ -1,5 +1,7 @@
 // --limits-file on an embedded member, through each kind of client.
-import { type Client, compare, op } from "@kvorum/client";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { Client, compare, op } from "@kvorum/client";
 import { type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
 import { DEADLINE_MS } from "../support/deadline.ts";
@@ -89,7 +91,7 @@ test("what adds nothing passes above the limit, and a transaction is judged whol
   ) => outcome(client.kv.txn({ compare: [compare.version("/none", "=", 0)], success, failure }));
   const full = expect.stringContaining("has a limit of 200 bytes");
   expect(await txn([op.put("/a/1", "y".repeat(100), { lease: ID })])).toBe("ok");
-  expect(await txn([op.put("/a/1", "y".repeat(101), { lease: ID })])).toEqual(full);
+  expect(await txn([op.put("/a/1", "y".repeat(200), { lease: ID })])).toEqual(full);
   expect(await txn([op.put("/c", "")], [op.put("/a/4", "")])).toEqual(full);
   expect((await client.kv.get("/c")).count).toBe(0);
   expect(await txn([op.put("/a/2", "x".repeat(80)), op.put("/a/3", "x".repeat(120))])).toBe("ok");
@@ -116,6 +118,27 @@ test.each([
   for (let i = 0; i < 12; i++) expect(await http("PUT", "/v2/keys/k", body)).toBe("ok");
   expect(await liveBytes(client, "/v2/events/")).toBeLessThan(125_000);
   expect(await http("GET", "/v2/keys/k?wait=true&waitIndex=1")).toBe("ok");
+});
+
+test("under a full prefix, existing keys may grow a little, up to a tenth above its use", async () => {
+  const { client, file, series } = await start("");
+  const write = (key: string, bytes: number) => outcome(client.kv.put(key, "x".repeat(bytes)));
+  await write("/a/1", 25_000);
+  const limitTo = async (bytes: number, more = "") => {
+    file.write(`prefixes:\n  /a/: { bytes: ${bytes} }\n  /b/: { keys: ${bytes + more.length} }`);
+    const marker = () => series('kvorum_limit{prefix="/b/",limit="keys"}');
+    await expect.poll(marker, PATIENT).toBe(bytes + more.length);
+  };
+  await limitTo(1_000);
+  const full = expect.stringContaining("has a limit of");
+  expect([await write("/a/2", 0), await write("/a/1", 26_100)]).toEqual([full, full]);
+  expect(await write("/a/1", 26_000)).toBe("ok");
+  await client.kv.txn({ success: [op.txn({ success: [op.put("/a/1", "x".repeat(27_000))] })] });
+  expect(await write("/a/1", 28_000)).toEqual(full);
+  await limitTo(1_000, "another entry changes");
+  expect(await write("/a/1", 28_000)).toEqual(full);
+  await limitTo(27_000);
+  expect(await write("/a/1", 28_000)).toBe("ok");
 });
 
 test("writes in flight count, nested prefixes all apply, and a lease's end frees its keys", async () => {
@@ -161,6 +184,7 @@ test("a client in debt is refused on every transport, but may renew, revoke and 
     value: bytes(""),
   });
   await client.kv.put("large", "x".repeat(100_000));
+  await v2Put("/old");
   file.write('clients:\n  "*": { writes-per-second: 0.001, read-bytes-per-second: 10 }');
   const limit = '{client="*",limit="writes-per-second"}';
   await expect.poll(() => series(`kvorum_limit${limit}`), PATIENT).toBe(0.001);
@@ -199,6 +223,182 @@ test("a client in debt is refused on every transport, but may renew, revoke and 
   );
   file.write("clients: {}");
   await expect.poll(() => outcome(client.kv.put("own", "second")), PATIENT).toBe("ok");
+});
+
+/** Limits each client so that its debt outlasts the test. */
+async function limitTightly({ file, series }: Awaited<ReturnType<typeof start>>, limit: string) {
+  file.write(`clients:\n  "*": { ${limit}: 100 }`);
+  const max = () => series(`kvorum_limit{client="*",limit="${limit}"}`);
+  await expect.poll(max, PATIENT).toBe(100);
+}
+
+const LARGE = "x".repeat(100_000);
+const REFUSED = expect.stringContaining(TOO_MANY);
+
+test("a client in debt may delete one key with a lease, and nothing more", async () => {
+  const member = await start("");
+  const { client, json, http } = member;
+  const { ID } = await client.lease.grant(600);
+  for (const key of "abcdef") await client.kv.put(key, "v", { lease: ID });
+  await client.kv.put("plain", "v");
+  for (const key of ["lock?ttl=600", "plain"]) await http("PUT", `/v2/keys/${key}`);
+  await limitTightly(member, "write-bytes-per-second");
+  await client.kv.put("large", LARGE);
+  await json("kv/put", { key: "bA==", value: LARGE });
+  const txn = (request: Parameters<Client["kv"]["txn"]>[0]) => outcome(client.kv.txn(request));
+  const refused = [
+    await outcome(client.kv.delete("plain")),
+    await outcome(client.kv.delete("missing")),
+    await outcome(client.kv.delete("a", { rangeEnd: "c" })),
+    await txn({ success: [op.delete("a"), op.delete("b")] }),
+    await txn({ success: [op.delete("a"), op.put("more", "")] }),
+    await txn({ compare: [compare.version("a", "=", 2)], success: [op.delete("a")] }),
+    await http("DELETE", "/v2/keys/plain"),
+  ];
+  expect(refused).toEqual(refused.map(() => REFUSED));
+  const isOwn = [compare.version("b", "=", 1)];
+  const passed = [
+    await outcome(client.kv.delete("a", { prevKv: true })),
+    await txn({ compare: isOwn, success: [op.delete("b")], failure: [op.get("large")] }),
+    await txn({ compare: isOwn, failure: [op.txn({ success: [op.delete("c")] })] }),
+    await json("kv/deleterange", { key: btoa("d") }),
+    await http("DELETE", "/v2/keys/lock"),
+  ];
+  expect(passed).toEqual(passed.map(() => "ok"));
+  const flood = await Promise.all([1, 2, 3].map(() => outcome(client.kv.delete("e"))));
+  expect(flood).toEqual(["ok", REFUSED, REFUSED]);
+});
+
+test("a client in debt may ask for a missing key, and gets no value by another call", async () => {
+  const member = await start("");
+  const { client, json, http, v2Put } = member;
+  const { ID } = await client.lease.grant(600);
+  await client.kv.put("queue/1", "", { lease: ID });
+  const { header } = await client.kv.put("gone", LARGE);
+  await client.kv.delete("gone");
+  for (const key of ["job/1", "job/2"]) await client.kv.put(key, LARGE, { lease: ID });
+  await http("PUT", "/v2/keys/job", new URLSearchParams({ value: LARGE }));
+  await limitTightly(member, "read-bytes-per-second");
+  await client.kv.delete("job/1", { prevKv: true });
+  await v2Put("/job");
+  const refused = [
+    await outcome(client.kv.delete("job/2", { prevKv: true })),
+    await outcome(client.kv.put("job/2", "", { prevKv: true })),
+    await outcome(
+      client.kv.txn({ success: [op.txn({ success: [op.delete("job/2", { prevKv: true })] })] }),
+    ),
+    await outcome(client.kv.get("gone", { revision: header.revision })),
+    await outcome(client.kv.get("job/", { prefix: true })),
+    await http("DELETE", "/v2/keys/job"),
+  ];
+  expect(refused).toEqual(refused.map(() => REFUSED));
+  const before = { limit: 1, sortBy: "create", order: "descend", maxCreateRevision: 9 } as const;
+  const passed = [
+    await outcome(client.kv.get("health")),
+    await outcome(client.kv.get("none/", { prefix: true })),
+    await outcome(client.kv.txn({ success: [op.get("gone")] })),
+    await outcome(client.kv.get("queue/", { prefix: true, ...before })),
+    await json("kv/range", { key: btoa("health") }),
+    await outcome(client.kv.delete("job/2")),
+  ];
+  expect(passed).toEqual(passed.map(() => "ok"));
+  expect(await http("GET", "/v2/keys/health")).toContain("Key not found");
+});
+
+test("a write that keeps a value is charged for it", async () => {
+  const member = await start("");
+  const { client, http } = member;
+  await client.kv.put("k", LARGE);
+  await http("PUT", "/v2/keys/k?ttl=600", new URLSearchParams({ value: LARGE }));
+  await limitTightly(member, "write-bytes-per-second");
+  const keep = op.put("k", "", { ignoreValue: true });
+  await client.kv.txn({ success: [op.txn({ success: [keep] })] });
+  expect(await outcome(client.kv.put("k", "", { ignoreValue: true }))).toEqual(REFUSED);
+  const refresh = () => http("PUT", "/v2/keys/k?ttl=600&refresh=true");
+  expect([await refresh(), await refresh()]).toEqual(["ok", REFUSED]);
+});
+
+test("an invalid token is refused as such, although its address is in debt", async () => {
+  const member = await start("");
+  const { client, json, server } = member;
+  await limitTightly(member, "write-bytes-per-second");
+  await json("kv/put", { key: "bA==", value: LARGE });
+  await client.auth.roleAdd("root");
+  await client.auth.userAdd("root", "secret");
+  await client.auth.userGrantRole("root", "root");
+  await client.auth.enable();
+  const request = { method: "POST", headers: { authorization: "gone.1" }, body: '{"key":"bA=="}' };
+  const response = await fetch(`http://${server.endpoints[0]}/v3/kv/put`, request);
+  expect(await response.text()).toContain("invalid auth token");
+});
+
+/** Passes connections on to a member until `silence`, like a firewall that then forgets them. */
+async function startRelay(endpoint: string) {
+  const sockets: Socket[] = [];
+  const relay = createServer((client) => {
+    const member = connect(Number(endpoint.split(":")[1]), "127.0.0.1");
+    client.pipe(member).pipe(client);
+    sockets.push(client, member);
+    for (const socket of [client, member]) socket.on("error", () => socket.destroy());
+  });
+  await once(relay.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => {
+    relay.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  return {
+    endpoint: `127.0.0.1:${(relay.address() as AddressInfo).port}`,
+    silence() {
+      for (const socket of sockets) socket.unpipe();
+    },
+  };
+}
+
+test.each(["uploads", "json_uploads"])(
+  "a write that waits for its rate leaves %s free",
+  async (budget) => {
+    const { rpc, json, server } = await start('clients:\n  "*": { writes-per-second: 2 }');
+    const write = () =>
+      budget === "uploads"
+        ? outcome(rpc.call(kv.put, put({ key: bytes("k"), value: bytes(LARGE) })))
+        : json("kv/put", { key: "aw==", value: LARGE });
+    let isOver = false;
+    const writers = [1, 2].map(async () => {
+      while (!isOver) await write();
+    });
+    const isFreeBesideWaiter = async () => {
+      const text = await (await fetch(`http://${server.endpoints[0]}/metrics`)).text();
+      const isFree = text.includes(`kvorum_memory_budget_used_bytes{budget="${budget}"} 0\n`);
+      return isFree && /^kvorum_queue_length\{queue="client_rates"\} [12]$/m.test(text);
+    };
+    try {
+      await expect.poll(isFreeBesideWaiter, PATIENT).toBe(true);
+    } finally {
+      isOver = true;
+      await Promise.all(writers);
+    }
+  },
+);
+
+test("a client's dead connection gives up its watches, and a live one doesn't", async () => {
+  const flags = { "grpc-keepalive-timeout": "2s" };
+  const { client, server, series } = await start('clients:\n  "*": { watches: 2 }', flags);
+  await client.kv.put("k", "v");
+  const relay = await startRelay(server.endpoints[0]!);
+  const [first, second] = [relay.endpoint, server.endpoints[0]!].map((endpoint) => {
+    const each = new Client({ endpoints: [endpoint] });
+    onTestFinished(() => each.close());
+    return each;
+  });
+  const watch = (by: Client) =>
+    outcome(by.watch("k", { startRevision: 2 })[Symbol.asyncIterator]().next());
+  expect([await watch(first!), await watch(first!)]).toEqual(["ok", "ok"]);
+  const third = new Client({ endpoints: server.endpoints });
+  onTestFinished(() => third.close());
+  expect(await watch(third)).toContain("too many watches");
+  relay.silence();
+  expect(await Promise.all([watch(second!), watch(second!)])).toEqual(["ok", "ok"]);
+  expect(await series('kvorum_limit_used{client="*",limit="watches"}')).toBe(2);
 });
 
 test("calls and streams that have waited are served", async () => {

@@ -108,6 +108,8 @@ export interface TransportLimits {
   readonly pingStrikesMax: number;
   /** Without a stream, pings closer than this are strikes: grpc-go's defaultPingTimeout, 2 h. */
   readonly idlePingIntervalMs: number;
+  /** How long `Peer.probe` waits, unless the keepalive's time-out is shorter. Own figure. */
+  readonly probeTimeoutMs: number;
   /** After a pause, properly spaced pings from this long a period may arrive all at once. */
   readonly heldPingsMs: number;
   /**
@@ -210,6 +212,7 @@ export const defaultLimits: TransportLimits = {
   unreadResponseBytesMax: 4 * MIB,
   pingStrikesMax: 2,
   idlePingIntervalMs: 2 * 60 * 60 * 1000,
+  probeTimeoutMs: 5_000,
   heldPingsMs: 60_000,
   measuringPingIntervalMs: 250,
   handshakeTimeoutMs: 20_000,

@@ -46,6 +46,11 @@ export interface Peer {
   readonly address: string;
   /** Absent where responses share no queue. */
   readonly sendBuffer?: SendBufferState;
+  /**
+   * Pings the client, and closes the connection if it stays silent. Resolves at the response or at
+   * the connection's end. Absent where the protocol has no ping.
+   */
+  probe?(): Promise<void>;
   state: unknown;
 }
 
@@ -148,6 +153,11 @@ export interface UnaryCall extends Call {
   readonly wholeResponseBytesMax?: number;
   /** Declares the memory that the response holds beside its queued bytes, until it is sent. */
   hold?(bytes: number): void;
+  /**
+   * Takes the request out of the budget for large requests, because the call waits for something
+   * that only its client is to blame for. The handler must then bound such requests itself.
+   */
+  leaveUploads?(): void;
 }
 
 /** A chunked response in flight. The call's `fail` ends it mid-message. */

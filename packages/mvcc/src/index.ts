@@ -49,6 +49,7 @@ export type { SlicedWrite } from "./txn/sliced-write.ts";
 export type { PastEvents, Revision, WatchSink } from "./types.ts";
 export type { PrefixCount, PrefixCounts } from "./usage/prefix-counts.ts";
 export { type Interval, IntervalTree } from "./watch/interval-tree.ts";
+export { watchLimits } from "./watch/limits.ts";
 export type { ResponsePiece, WatchOutput } from "./watch/output.ts";
 export { WatchHub } from "./watch/watch-hub.ts";
 export { type WatchAccount, WatchStream } from "./watch/watch-stream.ts";

@@ -35,7 +35,13 @@ import { Slab } from "./record/slab.ts";
 import { Checkpointer } from "./recovery/checkpoint/checkpointer.ts";
 import { type RestoredStore, restoreStore } from "./recovery/restore.ts";
 import type { StoreOptions } from "./store-options.ts";
-import { noCounts, readableRevision, type StoreCounters, type StoreState } from "./store-state.ts";
+import {
+  noCounts,
+  readableRevision,
+  type StoreCounters,
+  type StoreState,
+  toKeyOrRange,
+} from "./store-state.ts";
 import { KeysDeletion, RangeDeletion } from "./txn/deletions.ts";
 import { RecordSum } from "./txn/record-sum.ts";
 import { SlicedWrite } from "./txn/sliced-write.ts";
@@ -435,6 +441,27 @@ export class Store implements WatchSource {
     reader: RangeReader,
   ): MainRevision | Promise<MainRevision> {
     return visitKeySizes(this.#state, { ranges, visitor }, reader);
+  }
+
+  /**
+   * Gives `visitor` the size of each record that a range would find, until it returns false. It
+   * reads only the key index, and finds nothing at a revision that can't be read.
+   */
+  visitSizes(
+    { key, rangeEnd, revision }: Pick<etcdserverpb.RangeRequest, "key" | "rangeEnd" | "revision">,
+    visitor: (bytes: number, keyOf: () => string) => boolean,
+  ): void {
+    const { index, records, currentRevision, compactRevision } = this.#state;
+    const at = revision > 0 ? revision : currentRevision;
+    if (at < compactRevision || at > currentRevision) return;
+    index.visit(toKeyOrRange(key, rangeEnd), at, found, (keyOf) =>
+      visitor(records.sizes.of(found.main, found.sub), keyOf),
+    );
+  }
+
+  /** Whether the key exists, and is attached to a lease. */
+  hasLease(key: string): boolean {
+    return this.#state.index.isLive(key) && this.#state.index.leaseOf(key) !== 0n;
   }
 
   /** The live keys and bytes under chosen prefixes. */

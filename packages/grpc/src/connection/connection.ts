@@ -91,6 +91,7 @@ export class Connection implements Reader {
       socket,
       address: formatAddress(socket),
       sendBuffer: this.sendBudget,
+      probe: () => this.keepalive.probe(),
       state: undefined,
     };
     const wake = (): void => this.wake();
@@ -274,6 +275,7 @@ export class Connection implements Reader {
   }
 
   onPingAck(data: Buffer): void {
+    this.keepalive.endProbe();
     if (this.#phase === "draining" && data.equals(DRAIN_PING)) this.#refuseNew();
   }
 

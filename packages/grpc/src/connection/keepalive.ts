@@ -29,6 +29,7 @@ export class Keepalive {
   /** When the last ping came, or could have come if it was held back until now. */
   #lastPingMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
+  #probe: (PromiseWithResolvers<void> & { readonly timer: Timer }) | undefined;
   /** When bytes last came in; kept by the connection. */
   lastReadMs: number;
 
@@ -74,7 +75,29 @@ export class Keepalive {
     }
   }
 
+  /** See `Peer.probe`. */
+  probe(): Promise<void> {
+    const timeoutMs = Math.min(this.#options.timeoutMs, this.#limits.probeTimeoutMs);
+    if (this.#probe !== undefined || timeoutMs === 0)
+      return this.#probe?.promise ?? Promise.resolve();
+    const sentMs = this.#clock.nowMs();
+    this.#host.sendPing();
+    const timer = startLivenessTimer(this.#clock, timeoutMs, () => {
+      if (this.lastReadMs <= sentMs) this.#host.onSilence();
+      this.endProbe();
+    });
+    this.#probe = { ...Promise.withResolvers(), timer };
+    return this.#probe.promise;
+  }
+
+  endProbe(): void {
+    this.#probe?.timer.clear();
+    this.#probe?.resolve();
+    this.#probe = undefined;
+  }
+
   close(): void {
+    this.endProbe();
     this.#timer?.clear();
   }
 

@@ -196,6 +196,10 @@ export class Stream
     this.#responseHeldBytes = bytes;
   }
 
+  leaveUploads(): void {
+    if (this.upload !== undefined) this.#host.context.uploadBudget.leave(this.upload);
+  }
+
   get allowanceBytes(): number {
     return this.#host.sendBudget.allowanceBytes;
   }

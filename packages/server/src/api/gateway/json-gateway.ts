@@ -222,6 +222,7 @@ export class JsonGateway {
       const { method } = route;
       if (call instanceof UnaryJsonCall) {
         context.traffic.receivedBytes += message.length;
+        call.leaveUploads = stopReading;
         if (method.kind === "unary") method.handle(call, message);
         return;
       }

@@ -29,6 +29,7 @@ export class UnaryJsonCall implements UnaryCall, ResponsePieces {
   readonly callEnd: CallEnd;
   onCancel: (() => void) | undefined = undefined;
   onDrain: (() => void) | undefined = undefined;
+  leaveUploads: () => void = () => {};
   startMs = 0;
   state: unknown = undefined;
   readonly #context: CallContext;

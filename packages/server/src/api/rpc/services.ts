@@ -158,7 +158,7 @@ type Admission = Pick<WiredServices, "shares" | "limits">;
 
 /** The counts of what each client holds, and the limits of --limits-file. */
 function wireAdmission(
-  { member, opened, hook }: ServicesOptions,
+  { member, opened, hook, consensus }: ServicesOptions,
   { memory, identities }: { readonly memory: ClientMemory; readonly identities: Identities },
 ): Admission {
   const file = member.limitsFile;
@@ -170,9 +170,16 @@ function wireAdmission(
       opened,
       hook,
       identities,
+      reads: consensus.reads,
       holdersOf: (kind) => shares.holdersOf(kind),
     });
-  const shares: ClientShares = new ClientShares({ memory, opened, hook, limits: limits?.clients });
+  const shares: ClientShares = new ClientShares({
+    clock: member.clock,
+    memory,
+    opened,
+    hook,
+    limits: limits?.clients,
+  });
   return { shares, limits };
 }
 

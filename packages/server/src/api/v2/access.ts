@@ -1,6 +1,7 @@
 import type { etcdserverpb } from "@kvorum/api";
 import type { MemberId, Waiter } from "@kvorum/base";
 import type { Exchange } from "./exchange.ts";
+import type { RequestCost } from "./request-cost.ts";
 
 /** What the v2 API needs of a member: what any client of the v3 API can ask for. */
 export interface V2Access {
@@ -49,7 +50,7 @@ export interface V2Call {
   /** Makes its writes in the client's name. */
   readonly access: V2Access;
   /** Waits for the client's rates. @throws ApiError tooManyRequests */
-  admit(requestBytes: number): Promise<void> | undefined;
+  admit(cost: () => RequestCost): Promise<void> | undefined;
   /** @throws ApiError if the client may not have another watch */
   admitWatch(): void;
   sent(status: number, bytes: number): void;

@@ -11,6 +11,7 @@ import { readKey } from "./key-read.ts";
 import { type KeyRequest, readKeyRequest } from "./key-request.ts";
 import { v2Limits } from "./limits.ts";
 import type { Replica } from "./replica.ts";
+import { costOf } from "./request-cost.ts";
 import type { StoreStats } from "./store-stats.ts";
 import { V2Error } from "./v2-error.ts";
 
@@ -51,8 +52,7 @@ export class KeysHandler {
     try {
       request = await this.#read(exchange);
       this.#requireAuthOff();
-      const requestBytes = Buffer.byteLength(request.path) + Buffer.byteLength(request.value);
-      if (!request.wait) await exchange.call?.admit(requestBytes);
+      if (!request.wait) await exchange.call?.admit(() => costOf(request!, replica));
       await replica.loaded();
       if (exchange.response.destroyed) return;
       if (request.wait) this.#watch(exchange, request);

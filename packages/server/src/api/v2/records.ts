@@ -23,8 +23,8 @@ export const PREFIX = "/v2/";
 export const INDEX = "/v2/index";
 export const EVENTS = "/v2/events/";
 export const WAITING = "/v2/waiting";
-const KEYS = "/v2/keys";
-const NODES = "/v2/nodes";
+export const KEYS = "/v2/keys";
+export const NODES = "/v2/nodes";
 
 interface NodeRecord {
   readonly dir?: true;

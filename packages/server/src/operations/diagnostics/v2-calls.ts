@@ -48,13 +48,17 @@ export function v2Observer(
     let isWatch = false;
     return {
       access: accessAs(caller),
-      admit: (requestBytes) => limits?.rates.admit(call, via, requestBytes),
+      admit: (cost) => limits?.rates.admit(call, { path: via, ...cost() }),
       admitWatch() {
         const refusal = account.refusalOf(0);
-        if (refusal !== undefined) throw new ApiError(Status.RESOURCE_EXHAUSTED, refusal);
+        if (refusal === undefined) return;
+        // If a dead connection has the client's other watches, a later try succeeds.
+        void account.reclaim(0);
+        throw new ApiError(Status.RESOURCE_EXHAUSTED, refusal);
       },
       sent(status, bytes) {
-        limits?.rates.sent(call, bytes);
+        // A refusal is free, as over gRPC, or a client that keeps trying would never pay its debt.
+        if (codeOf(status) === Status.OK) limits?.rates.sent(call, bytes);
         lastStatus = status;
         record.sent(bytes);
       },

@@ -9,8 +9,8 @@ interface Cost {
   readonly callBytes: number;
   /** For each byte of its request, which it decodes or copies. */
   readonly requestFactor: number;
-  /** The call is counted, but served even if the budget is spent. */
-  readonly isNeverRefused?: true;
+  /** This many calls of a connection are counted, but served even if the budget is spent. */
+  readonly assuredMax?: number;
 }
 
 const KV = "/etcdserverpb.KV";
@@ -31,12 +31,8 @@ const COSTS: Readonly<Record<string, Cost>> = {
   [`${KV}/DeleteRange`]: FREE,
   [TXN]: FREE,
   [`${KV}/RangeStream`]: { callBytes: 4_096, requestFactor: 2 },
-  // Its leases would expire. The transport bounds the number of such streams.
-  "/etcdserverpb.Lease/LeaseKeepAlive": {
-    callBytes: 2_400,
-    requestFactor: 0,
-    isNeverRefused: true,
-  },
+  // A refused client's leases would expire. Go's client has one stream, and one for KeepAliveOnce.
+  "/etcdserverpb.Lease/LeaseKeepAlive": { callBytes: 2_400, requestFactor: 0, assuredMax: 2 },
   // Its watchers are counted apart. Source: measured in Node 24.
   "/etcdserverpb.Watch/Watch": { callBytes: 2_400, requestFactor: 0 },
   "/v3lockpb.Lock/Lock": CONTENDER,
@@ -62,6 +58,8 @@ export interface MethodLimits {
 interface Held {
   readonly client: string;
   bytes: number;
+  /** Its connection's count of assured calls, if it is one of them. */
+  assured?: { count: number };
 }
 
 /** Bounds the heap that requests take once they are decoded, and that waiting calls hold. */
@@ -71,6 +69,8 @@ export class CallLimits {
   readonly #hook: Pick<CallHook, "clientOf">;
   readonly #held = new Map<object, Held>();
   readonly #holders = new Holders();
+  /** By socket, because each HTTP request has a new `Peer`. */
+  readonly #assured = new WeakMap<object, { count: number }>();
 
   /** @param itemsMax items in all lists of one request */
   constructor(itemsMax: number, memory: ClientMemory, hook: Pick<CallHook, "clientOf">) {
@@ -86,10 +86,7 @@ export class CallLimits {
     const lists = REQUEST_LISTS[path];
     if (cost === FREE && lists === undefined) return undefined;
     return {
-      begin: (call) =>
-        cost.isNeverRefused
-          ? this.#hold(call, this.#heldBy(call), cost.callBytes)
-          : this.charge(call, cost.callBytes),
+      begin: (call) => this.#begin(call, cost),
       take: (call, message) => {
         if (lists !== undefined && hasMoreItems(message, lists, this.#itemsMax)) {
           throw apiError(path === TXN ? "tooManyOps" : "requestTooLarge");
@@ -112,6 +109,14 @@ export class CallLimits {
     this.#hold(call, held, bytes);
   }
 
+  #begin(call: HookedCall, { callBytes, assuredMax }: Cost): void {
+    const assured = assuredMax && this.#assured.getOrInsert(call.peer.socket, { count: 0 });
+    if (assured && assured.count < assuredMax) {
+      assured.count++;
+      this.#hold(call, { ...this.#heldBy(call), assured }, callBytes);
+    } else this.charge(call, callBytes);
+  }
+
   #heldBy(call: HookedCall): Held {
     return this.#held.get(call) ?? { client: this.#hook.clientOf(call), bytes: 0 };
   }
@@ -127,6 +132,7 @@ export class CallLimits {
     const held = this.#held.size === 0 ? undefined : this.#held.get(call);
     if (held === undefined) return;
     this.#held.delete(call);
+    if (held.assured !== undefined) held.assured.count--;
     this.#holders.add(held.client, -held.bytes);
   }
 }

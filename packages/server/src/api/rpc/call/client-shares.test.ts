@@ -25,8 +25,10 @@ async function memberOf(bytesMax: number, limits?: CountLimits) {
   const opened = await openContent(clock);
   const memory = new ClientMemory(bytesMax, { clock, logger: recordingLogger() });
   const hook = { clientOf: ({ peer }: Pick<UnaryCall, "peer">) => peer.address };
-  const shares = new ClientShares({ memory, opened, hook, limits });
-  const callOf = (address: string) => ({ peer: { address }, metadata: new Map() }) as never;
+  const shares = new ClientShares({ clock, memory, opened, hook, limits });
+  const peers = new Map<string, object>();
+  const callOf = (address: string) =>
+    ({ peer: peers.getOrInsert(address, { address }), metadata: new Map() }) as never;
   const proposed: ProposalOwner[] = [];
   const proposer = { propose: (_: unknown, __: unknown, one: ProposalOwner) => proposed.push(one) };
   let lastId = 0n;
@@ -84,7 +86,8 @@ async function memberOf(bytesMax: number, limits?: CountLimits) {
     calls.charge(call, 2_000);
     return () => calls.release(call);
   };
-  return { clock, opened, memory, shares, proposer, proposed, grant, apply, openWatch, charge };
+  const services = { grant, apply, openWatch, charge };
+  return { clock, opened, memory, shares, proposer, proposed, calls, ...services };
 }
 
 test("a client's leases are refused once they fill the budget, and another's are not", async () => {
@@ -154,6 +157,22 @@ test("a client's watches and calls are refused at the budget, and another's are 
   leaker.close();
   for (const release of releases) release();
   expect([memory.usedBytes("watchers"), memory.usedBytes("calls")]).toEqual([1_501, 2_000]);
+});
+
+test("leaked keep-alive streams are refused, but not the first ones of a connection", async () => {
+  const { calls, charge } = await memberOf(240_000);
+  const keepAlive = calls.forMethod("/etcdserverpb.Lease/LeaseKeepAlive")!;
+  const open = (socket: object) => {
+    const call = { peer: { address: "leaker", socket } } as never;
+    keepAlive.begin(call);
+    return call;
+  };
+  const [leaking, next] = [{}, {}];
+  for (let i = 0; i < 100; i++) open(leaking);
+  expect(() => open(leaking)).toThrow("no memory for more open calls");
+  charge("ann");
+  open(next);
+  for (let i = 0; i < 3; i++) calls.release(open(next));
 });
 
 test("a client can have its own maximum of leases and of watches", async () => {

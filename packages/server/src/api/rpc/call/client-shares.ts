@@ -1,11 +1,13 @@
 import { ApiError } from "@kvorum/api";
+import type { Clock } from "@kvorum/base";
 import { Status } from "@kvorum/grpc";
-import type { WatchAccount } from "@kvorum/mvcc";
+import { type WatchAccount, watchLimits } from "@kvorum/mvcc";
 import type { ClientMemory } from "../../../shared/admission/client-memory.ts";
 import { Holders } from "../../../shared/admission/holders.ts";
 import { serverLimits } from "../../../shared/limits.ts";
 import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
 import type { CallHook, HookedCall } from "./call-hook.ts";
+import { WatchingPeers } from "./watching-peers.ts";
 
 /** What a client can have its own maximum of. */
 export type Counted = "leases" | "watches";
@@ -18,7 +20,19 @@ export interface CountLimits {
   refused(kind: Counted, client: string): void;
 }
 
+export interface StreamAccount extends WatchAccount {
+  /**
+   * Call it before a new watch. If that would be refused, it closes the client's dead connections.
+   * @returns undefined if there is nothing to wait for
+   */
+  reclaim(keyBytes: number): Promise<unknown> | undefined;
+}
+
+/** A stream waits for its client's other connections at most this often. Own figure. */
+const RECLAIM_INTERVAL_MS = 10_000;
+
 export interface ClientSharesOptions {
+  readonly clock: Clock;
   readonly memory: ClientMemory;
   readonly opened: Pick<OpenedStore, "lessor" | "grantedLeases">;
   readonly hook: Pick<CallHook, "clientOf">;
@@ -31,9 +45,11 @@ export class ClientShares {
   readonly #options: ClientSharesOptions;
   readonly #watches = new Holders();
   readonly #watcherBytes = new Holders();
+  readonly #peers: WatchingPeers;
 
   constructor(options: ClientSharesOptions) {
     this.#options = options;
+    this.#peers = new WatchingPeers(options.clock);
     const { memory, opened } = options;
     memory.track("watchers", { holders: this.#watcherBytes });
     memory.track("leases", {
@@ -67,7 +83,9 @@ export class ClientShares {
    * The account of one watch stream. The client is named at the stream's first watch, when its token
    * has been verified, and keeps that name after the token expires.
    */
-  watchAccountOf(call: HookedCall): WatchAccount {
+  watchAccountOf(call: HookedCall): StreamAccount {
+    const { clock, memory, limits } = this.#options;
+    let reclaimedMs = Number.NEGATIVE_INFINITY;
     let named: string | undefined;
     const client = () => (named ??= this.#options.hook.clientOf(call));
     return {
@@ -75,6 +93,14 @@ export class ClientShares {
       add: ({ watches, bytes }) => {
         this.#watches.add(client(), watches);
         this.#watcherBytes.add(client(), bytes);
+        this.#peers.add(client(), call.peer, watches);
+      },
+      reclaim: (keyBytes) => {
+        const max = limits?.maxOf("watches", client()) ?? Number.POSITIVE_INFINITY;
+        const bytes = watchLimits.watcherBytes + keyBytes;
+        const fits = this.#watches.of(client()) < max && memory.admits("watchers", client(), bytes);
+        if (fits || clock.nowMs() < reclaimedMs + RECLAIM_INTERVAL_MS) return undefined;
+        return this.#peers.probe(client(), call.peer)?.then(() => (reclaimedMs = clock.nowMs()));
       },
     };
   }

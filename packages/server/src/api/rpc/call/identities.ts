@@ -75,17 +75,6 @@ export class Identities {
   }
 
   /**
-   * Verifies the call's token if this member doesn't know its user yet. It refuses nothing.
-   * @returns undefined if there is nothing to wait for
-   */
-  verifyNewToken(call: Call): Promise<unknown> | undefined {
-    const given = this.areNeeded ? tokenOf(call.metadata) : undefined;
-    if (given === undefined || this.#auth.nameOf(given) !== undefined) return undefined;
-    const holder = this.#auth.holderOf(given, call);
-    return holder instanceof Promise ? holder : undefined;
-  }
-
-  /**
    * Makes a stream depend on its caller's present permissions. A second call replaces the first.
    * @param began the caller as `of` found it; undefined while authentication is off
    * @param mayGoOn is asked after each change of users or roles; false ends the stream

@@ -4,14 +4,13 @@ import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
 import type { Counted, CountLimits } from "../call/client-shares.ts";
 import { limitBounds } from "./limits.ts";
 import { OTHER_CLIENTS, type Rule, type Rules } from "./parse-limits.ts";
-import { RATES, Throttle } from "./throttle.ts";
+import { RATES, Throttle, type WaitingBudget } from "./throttle.ts";
 
 export interface ClientLimitsOptions {
   readonly file: { readonly rules: Pick<Rules, "clients"> };
   readonly auth: Pick<AuthStore, "isEnabled" | "adminRefusal">;
   readonly clock: Clock;
-  /** What each client's waiting calls may hold. */
-  readonly waitingBytesMax: number;
+  readonly waiting: WaitingBudget;
 }
 
 /** Finds each client's limits, and keeps the throttles of the clients that have called lately. */
@@ -34,7 +33,7 @@ export class ClientLimits implements CountLimits {
   /** A client's own entry replaces that of the other clients, which never holds for root. */
   ruleOf(client: string): Rule<"clients"> | undefined {
     const { file, auth } = this.#options;
-    const own = file.rules.clients.get(client);
+    const own = file.rules.clients.get(client.startsWith("fe80:") ? client.split("%")[0]! : client);
     if (own !== undefined || client === "root") return own;
     const isAdmin = auth.isEnabled && !auth.adminRefusal({ username: client, revision: 0 });
     return isAdmin ? undefined : file.rules.clients.get(OTHER_CLIENTS);

@@ -12,6 +12,14 @@ export const limitBounds = {
   deadlineFraction: 0.9,
   /** What one client's waiting calls may hold, as a fraction of the budget for proposals. */
   waitingFraction: 1 / 8,
+  /** Once all clients' waiting calls hold as much as that budget, each client's may hold this. */
+  waitingBytesMin: 64 * 1024,
+  /** The keys whose sizes are added up for the estimate of a response. */
+  estimatedKeysMax: 1_000,
+  /** The estimate of a response whose size is unknown, as a fraction of a second's worth. */
+  unknownResponseFraction: 1 / 2,
+  /** An unlock passes at once only with a request and a response up to these sizes. */
+  release: { requestBytesMax: 16 * 1024, responseBytesMax: 1_024 },
   /** The heap of a waiting call, without its request. */
   waitingCallBytes: 2_048,
   /** How long `kvorumctl top` shows a slowed client, and an idle one is remembered. */
@@ -24,6 +32,11 @@ export const limitBounds = {
    * Source: with the lookups, a put took a third more CPU time.
    */
   rough: { useFraction: 7 / 8, inFlightFraction: 1 / 64 },
+  /**
+   * Under a full prefix, a write may still add `keyBytesMax` to an existing key, since Kubernetes
+   * marks an object before it deletes it. That ends `fraction` above the use that was found full.
+   */
+  grace: { keyBytesMax: 1_024, fraction: 1 / 10 },
   /** A record is at most this much longer than its put: a revision key, and three numbers. */
   recordOverheadBytes: 48,
 } as const;

@@ -15,6 +15,8 @@ export interface LimitedPrefix {
   readonly inFlight: Amount;
   /** A prefix that a change of the file has added limits nothing until its keys are counted. */
   readonly isNew: boolean;
+  /** The bytes at which the member found the prefix full; undefined while it has space. */
+  fullBytes: number | undefined;
 }
 
 /** Whether a write fits. */
@@ -63,6 +65,15 @@ export class PrefixLimits {
     return [...this.#limited.values()].filter(({ count }) => count.scan === undefined);
   }
 
+  /** Call it periodically, so that a prefix is also found full if only other members write to it. */
+  check(): void {
+    for (const prefix of this.counted()) {
+      const [{ bytes }, max] = [prefix.count, prefix.rule.bytes?.max ?? Number.POSITIVE_INFINITY];
+      if (bytes > max) prefix.fullBytes ??= bytes;
+      else if (bytes + prefix.inFlight.bytes <= max) prefix.fullBytes = undefined;
+    }
+  }
+
   /** Catches up with a changed file, and with a leader's snapshot, which replaces the store. */
   follow(): PrefixCounts {
     const counts = this.#opened.store.prefixCounts;
@@ -77,7 +88,8 @@ export class PrefixLimits {
         const [count, known] = [followed[i]!, before.get(name)];
         const inFlight = known?.inFlight ?? { bytes: 0, keys: 0 };
         const isNew = source?.counts === counts && (known?.isNew ?? true);
-        return [count, { name, rule, count, inFlight, isNew }];
+        const fullBytes = known?.rule.bytes?.max === rule.bytes?.max ? known?.fullBytes : undefined;
+        return [count, { name, rule, count, inFlight, isNew, fullBytes }];
       }),
     );
     return counts;
@@ -151,9 +163,15 @@ export class PrefixLimits {
         if (limit === undefined || added <= 0) continue;
         if (count.scan !== undefined) {
           if (!prefix.isNew) return { kind: "uncounted", scan: count.scan };
-        } else if (count[unit] + prefix.inFlight[unit] + added > limit.max) {
-          return { kind: "exceeds", prefix, unit, added };
+          continue;
         }
+        const total = count[unit] + prefix.inFlight[unit] + added;
+        if (total <= limit.max) continue;
+        if (unit === "bytes" && !meter.beyondGrace.has(count)) {
+          prefix.fullBytes ??= Math.max(count.bytes, limit.max);
+          if (total <= prefix.fullBytes * (1 + limitBounds.grace.fraction)) continue;
+        }
+        return { kind: "exceeds", prefix, unit, added };
       }
     }
     return { kind: "fits", growth, credited: meter.credited };

@@ -14,6 +14,11 @@ export class Rate {
   #tokens = Number.POSITIVE_INFINITY;
   #refilledMs = 0;
 
+  /** What the bucket held at the last call of `debtMs`, less the charges since. */
+  get level(): number {
+    return this.#tokens;
+  }
+
   /** The time until the debt is paid; 0 if there is none. @param more is added to the debt */
   debtMs(nowMs: number, more = 0): number {
     if (this.limit === undefined) return 0;
@@ -23,11 +28,17 @@ export class Rate {
     return Math.max(0, ((more - this.#tokens) * 1_000) / max);
   }
 
-  /** Call `debtMs` first, which refills the bucket. @param amount negative for a refund */
+  /** Call `debtMs` first, which refills the bucket. */
   charge(amount: number): void {
     this.#used += amount;
     if (this.limit === undefined) this.#tokens = Number.POSITIVE_INFINITY;
     else this.#tokens -= amount;
+  }
+
+  /** Takes an estimate from the bucket, which is no use yet. @param amount negative to return it */
+  prepay(amount: number): void {
+    this.#tokens -= amount;
+    this.expected -= amount;
   }
 
   measure(elapsedMs: number): void {

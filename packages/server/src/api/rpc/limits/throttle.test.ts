@@ -12,20 +12,23 @@ function ruleOf(maximums: Maximums) {
   return Object.fromEntries(limits);
 }
 
-function setUp(maximums: Maximums, waitingBytesMax = 1e9) {
+function setUp(maximums: Maximums, waiting = { bytesMax: 1e9, usedBytes: 0 }) {
   const clock = new SimulatedClock();
-  const throttle = new Throttle({ clock, waitingBytesMax });
+  const throttle = new Throttle({ clock, waiting });
   const rule = ruleOf(maximums);
   throttle.follow(rule);
   /** @returns when the call passed, or why it was refused */
   const call = async (fields: Partial<Ticket>, responseBytes = 0): Promise<number | string> => {
-    const ticket = {
+    const ticket: Ticket = {
       call: { deadlineMs: Number.POSITIVE_INFINITY, cancelled: false },
       reads: false,
       writes: false,
       requestBytes: 0,
       prepaidBytes: 0,
-      sentBytes: 0,
+      keptBytes: 0,
+      responseBytesMax: Number.POSITIVE_INFINITY,
+      estimateResponse: () => responseBytes,
+      exemption: "none",
       isEnded: false,
       ...fields,
     };
@@ -69,7 +72,7 @@ test("a request of any size passes, and only writes wait for its debt", async ()
 });
 
 test("waiting calls are bounded in bytes, and a cancelled one is not charged", async () => {
-  const { call, all } = setUp({ "writes-per-second": 1 }, 25_000);
+  const { call, all } = setUp({ "writes-per-second": 1 }, { bytesMax: 200_000, usedBytes: 0 });
   const gone = { deadlineMs: Number.POSITIVE_INFINITY, cancelled: true };
   const large = { ...WRITE, requestBytes: 10_000 };
   const calls = [
@@ -91,6 +94,37 @@ test("concurrent long reads keep to the rate, and short ones are not held up", a
   const short = setUp({ "read-bytes-per-second": 1_000_000 });
   const gets = await short.all(times(1_000, () => short.call(READ, 100)));
   expect(Math.max(...(gets as number[]))).toBeLessThan(10);
+});
+
+test("small reads before large ones, and reads of unknown size, don't lift the rate", async () => {
+  const unknown = { ...READ, estimateResponse: () => Number.POSITIVE_INFINITY };
+  const bounded = { ...READ, responseBytesMax: 1_500_000 };
+  for (const read of [READ, unknown, bounded]) {
+    const { call, all } = setUp({ "read-bytes-per-second": 10_000_000 });
+    await all(times(20, () => call(read, 100)));
+    const passed = await all(times(100, () => call(read, 1_500_000)));
+    expect(passed.filter((each) => typeof each === "number")).toHaveLength(27);
+  }
+});
+
+test("an exempt call passes at once, and is charged", async () => {
+  const { call, all } = setUp({ "writes-per-second": 1 });
+  const calls = [WRITE, WRITE, { ...WRITE, exemption: "all" as const }, WRITE].map((one) =>
+    call(one),
+  );
+  expect(await all(calls)).toEqual([0, 0, 0, 2_000]);
+});
+
+test("the waiting calls of all clients are bounded, but a small one may always wait", async () => {
+  const waiting = { bytesMax: 1_000_000, usedBytes: 0 };
+  const clients = times(3, () => setUp({ "writes-per-second": 1 }, waiting));
+  const waits = clients.map(({ call }, i) => {
+    const last = { ...WRITE, requestBytes: [997_000, 100_000, 1_000][i]! };
+    return [WRITE, WRITE, last].map((one) => call(one));
+  });
+  const outcomes = await Promise.all(clients.map(({ all }, i) => all(waits[i]!)));
+  expect(outcomes.map((each) => each[2])).toEqual([1_000, REFUSED, 1_000]);
+  expect(waiting.usedBytes).toBe(0);
 });
 
 test("a changed limit holds for the calls that wait", async () => {

@@ -10,9 +10,16 @@ export interface Ticket {
   readonly reads: boolean;
   readonly writes: boolean;
   readonly requestBytes: number;
+  /** What the call stores beyond its request. */
+  readonly keptBytes: number;
+  /** An upper bound of the response that is known without a look at the store, or Infinity. */
+  readonly responseBytesMax: number;
+  /** Looks at the store for an estimate of the response. @returns Infinity if there is none */
+  estimateResponse(): number;
+  /** The rates that charge the call, but don't delay or refuse it. */
+  exemption: "none" | "reads" | "writes" | "all";
   /** The estimate of the response that has been charged in advance. */
   prepaidBytes: number;
-  sentBytes: number;
   isEnded: boolean;
 }
 
@@ -26,6 +33,12 @@ export type Admission = Promise<void> | ApiError | undefined;
 export function awaitable(admission: Admission): Promise<void> | undefined {
   if (admission instanceof ApiError) throw admission;
   return admission;
+}
+
+/** The memory of the calls that wait. All throttles of a member share one. */
+export interface WaitingBudget {
+  readonly bytesMax: number;
+  usedBytes: number;
 }
 
 /** The calls that wait for the same rates. Its semaphore gets a permit for each that may pass. */
@@ -46,7 +59,7 @@ export const RATES = [
  * a call of any size can pass. Reads and writes wait in separate queues, each for its own rates.
  *
  * A response's size is known only later, and meanwhile any number of reads could pass. So a read is
- * charged an estimate from the client's last responses, which is refunded when the read ends.
+ * charged an estimate in advance, which is replaced by the bytes that it sends.
  */
 export class Throttle {
   /** In the order of `RATES`. */
@@ -57,16 +70,15 @@ export class Throttle {
   /** When the client last made a call. */
   calledMs = 0;
   readonly #clock: Clock;
-  readonly #waitingBytesMax: number;
+  readonly #waiting: WaitingBudget;
   readonly #writes: Lane;
   readonly #reads: Lane;
   #waitingBytes = 0;
-  #responseBytes: number | undefined;
   #refusal: ApiError | undefined;
 
-  constructor(options: { readonly clock: Clock; readonly waitingBytesMax: number }) {
+  constructor(options: { readonly clock: Clock; readonly waiting: WaitingBudget }) {
     this.#clock = options.clock;
-    this.#waitingBytesMax = options.waitingBytesMax;
+    this.#waiting = options.waiting;
     const lane = (rates: readonly Rate[]): Lane => ({
       rates,
       queue: new Semaphore("client_rates", 0, options.clock),
@@ -87,6 +99,11 @@ export class Throttle {
     this.#drain(this.#reads);
   }
 
+  /** Whether the call would wait or be refused, unless it is exempt. */
+  holdsUp({ reads, writes }: Ticket, nowMs: number): boolean {
+    return (reads && isBehind(this.#reads, nowMs)) || (writes && isBehind(this.#writes, nowMs));
+  }
+
   /** Call `ended` for a ticket that reads, whatever the outcome. */
   admit(ticket: Ticket, nowMs: number): Admission {
     this.calledMs = nowMs;
@@ -100,31 +117,29 @@ export class Throttle {
   /** Charges a part of the response. */
   sent(ticket: Ticket, bytes: number): void {
     const rate = this.rates[2];
-    const unpaidBytes = Math.max(0, bytes - ticket.prepaidBytes);
-    ticket.sentBytes += bytes;
-    ticket.prepaidBytes -= bytes - unpaidBytes;
-    rate.expected += bytes - unpaidBytes;
-    if (unpaidBytes === 0) return;
-    rate.debtMs(this.#clock.nowMs());
-    rate.charge(unpaidBytes);
+    const paidBytes = Math.min(bytes, ticket.prepaidBytes);
+    if (paidBytes < bytes) rate.debtMs(this.#clock.nowMs());
+    ticket.prepaidBytes -= paidBytes;
+    rate.prepay(-paidBytes);
+    rate.charge(bytes);
   }
 
   ended(ticket: Ticket): void {
-    const { prepaidBytes, sentBytes } = ticket;
+    this.rates[2].prepay(-ticket.prepaidBytes);
     ticket.isEnded = true;
     ticket.prepaidBytes = 0;
-    const rate = this.rates[2];
-    rate.charge(-prepaidBytes);
-    rate.expected += prepaidBytes;
-    // The estimate rises at once and falls by halves, so small reads don't hide large ones.
-    if (sentBytes > 0) this.#responseBytes = Math.max(sentBytes, this.#estimateBytes() >>> 1);
-    if (prepaidBytes > 0 && this.#reads.timer !== undefined) this.#drain(this.#reads);
+    if (this.#reads.timer !== undefined) this.#drain(this.#reads);
   }
 
-  /** At most a second's worth. A client's first reads pass four at a time. */
-  #estimateBytes(): number {
-    const max = this.rates[2].limit?.max ?? 0;
-    return Math.ceil(Math.min(this.#responseBytes ?? max / 4, max, 2 ** 31));
+  /** The upper bound saves a look at the store, and does no harm while the bucket stays half full. */
+  #estimateBytes(ticket: Ticket): number {
+    const { level, limit } = this.rates[2];
+    if (limit === undefined) return 0;
+    if (level - ticket.responseBytesMax >= limit.max / 2) return ticket.responseBytesMax;
+    const bytes = ticket.estimateResponse();
+    return Number.isFinite(bytes)
+      ? bytes
+      : Math.ceil(limit.max * limitBounds.unknownResponseFraction);
   }
 
   async #writeAfter(read: Promise<void>, ticket: Ticket): Promise<void> {
@@ -133,8 +148,10 @@ export class Throttle {
   }
 
   #enter(lane: Lane, ticket: Ticket, nowMs: number): Admission {
-    if (lane.queue.queueLength > 0 || debtMsOf(lane, nowMs) > 0)
-      return this.#wait(lane, ticket, nowMs);
+    const { exemption } = ticket;
+    const isExempt =
+      exemption === "all" || exemption === (lane === this.#reads ? "reads" : "writes");
+    if (isBehind(lane, nowMs) && !isExempt) return this.#wait(lane, ticket, nowMs);
     this.#charge(lane, ticket);
     return undefined;
   }
@@ -143,12 +160,11 @@ export class Throttle {
     const { rates } = this;
     if (lane === this.#writes) {
       rates[0].charge(1);
-      rates[1].charge(ticket.requestBytes);
+      rates[1].charge(ticket.requestBytes + ticket.keptBytes);
       return;
     }
-    ticket.prepaidBytes = this.#estimateBytes();
-    rates[2].charge(ticket.prepaidBytes);
-    rates[2].expected -= ticket.prepaidBytes;
+    ticket.prepaidBytes = this.#estimateBytes(ticket);
+    rates[2].prepay(ticket.prepaidBytes);
   }
 
   #wait(lane: Lane, ticket: Ticket, nowMs: number): Admission {
@@ -164,15 +180,15 @@ export class Throttle {
       return this.#refusal;
     };
     const heldBytes = waitingCallBytes + ticket.requestBytes;
-    const isFull = this.#waitingBytes > 0 && this.#waitingBytes + heldBytes > this.#waitingBytesMax;
-    if (isFull || waitMs >= patienceMs) return refusal();
+    if (!this.#mayHold(heldBytes) || waitMs >= patienceMs) return refusal();
     limit.delays++;
     this.delayed++;
     const count = (sign: 1 | -1): void => {
       this.#waitingBytes += sign * heldBytes;
+      this.#waiting.usedBytes += sign * heldBytes;
       if (lane !== this.#writes) return;
       this.rates[0].expected += sign;
-      this.rates[1].expected += sign * ticket.requestBytes;
+      this.rates[1].expected += sign * (ticket.requestBytes + ticket.keptBytes);
     };
     count(1);
     return new Promise((resolve, reject) => {
@@ -191,6 +207,12 @@ export class Throttle {
     });
   }
 
+  #mayHold(bytes: number): boolean {
+    const [{ usedBytes, bytesMax }, ownBytes] = [this.#waiting, this.#waitingBytes + bytes];
+    if (usedBytes + bytes > bytesMax) return ownBytes <= limitBounds.waitingBytesMin;
+    return this.#waitingBytes === 0 || ownBytes <= bytesMax * limitBounds.waitingFraction;
+  }
+
   /** Lets calls pass until the client is in debt, and continues when that is paid. */
   #drain(lane: Lane): void {
     lane.timer?.clear();
@@ -204,6 +226,10 @@ export class Throttle {
       lane.queue.release();
     }
   }
+}
+
+function isBehind(lane: Lane, nowMs: number): boolean {
+  return debtMsOf(lane, nowMs) > 0 || lane.queue.queueLength > 0;
 }
 
 function debtMsOf({ rates }: Lane, nowMs: number): number {

@@ -2,7 +2,6 @@ import type { Timer } from "@kvorum/base";
 import type { Holders } from "../../../shared/admission/holders.ts";
 import { serverLimits } from "../../../shared/limits.ts";
 import type { LimitsReport } from "../../../shared/observe/limit-metrics.ts";
-import type { OpenedStore } from "../../../state-machine/store/open-store.ts";
 import type { Counted } from "../call/client-shares.ts";
 import { CallRates, type CallRatesOptions } from "./call-rates.ts";
 import { ClientLimits } from "./client-limits.ts";
@@ -14,7 +13,6 @@ import { RATES } from "./throttle.ts";
 
 export interface UsageLimitsOptions extends Omit<CallRatesOptions, "clients"> {
   readonly file: Pick<LimitsFile, "rules" | "error" | "check">;
-  readonly opened: Pick<OpenedStore, "store" | "auth">;
   readonly holdersOf: (kind: Counted) => Pick<Holders, "entries">;
   readonly proposalsQueuedBytesMax?: number | undefined;
 }
@@ -39,14 +37,14 @@ export class UsageLimits {
     this.#options = options;
     const { file, opened, clock } = options;
     const { proposalsQueuedBytesMax = serverLimits.proposalsQueuedBytesMax } = options;
-    const waitingBytesMax = proposalsQueuedBytesMax * limitBounds.waitingFraction;
+    const waiting = { bytesMax: proposalsQueuedBytesMax, usedBytes: 0 };
     this.prefixes = new PrefixLimits(opened, file);
-    this.clients = new ClientLimits({ file, auth: opened.auth, clock, waitingBytesMax });
+    this.clients = new ClientLimits({ file, auth: opened.auth, clock, waiting });
     this.rates = new CallRates({ ...options, clients: this.clients });
     this.prefixes.follow();
     this.#timer = clock.every(limitBounds.checkIntervalMs, () => {
       file.check();
-      this.prefixes.follow();
+      this.prefixes.check();
       this.clients.check();
     });
   }

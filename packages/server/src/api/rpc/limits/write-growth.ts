@@ -21,6 +21,8 @@ export type Growth = Map<PrefixCount, Amount>;
 export class GrowthMeter {
   /** The keys whose deletion or shrinking has been subtracted. */
   credited: Set<string> | undefined;
+  /** The prefixes under which the write adds a key, or more than a little to an existing one. */
+  readonly beyondGrace = new Set<PrefixCount>();
   readonly #counts: PrefixCounts;
   readonly #spent: ReadonlySet<string> | undefined;
   /** What the present branch has done to each key so far. Kept only while subtracting. */
@@ -80,6 +82,8 @@ export class GrowthMeter {
       else if (amount.bytes < 0 && !this.#credit(key)) amount.bytes = 0;
       this.#touched.set(key, "put");
     }
+    if (amount.keys > 0 || amount.bytes > limitBounds.grace.keyBytesMax)
+      for (const count of counts) this.beyondGrace.add(count);
     add(growth, counts, amount);
   }
 

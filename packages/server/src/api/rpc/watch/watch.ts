@@ -6,7 +6,7 @@ import type { ReadIndexQueue } from "../../../replication/consensus/read-index.t
 import { type AuthInfo, NOBODY } from "../../../state-machine/auth/auth-info.ts";
 import type { AuthStore } from "../../../state-machine/auth/auth-store.ts";
 import { recordOf } from "../call/call-hook.ts";
-import type { ClientShares } from "../call/client-shares.ts";
+import type { ClientShares, StreamAccount } from "../call/client-shares.ts";
 import { failWith } from "../call/guard.ts";
 import type { Identities } from "../call/identities.ts";
 import { HISTORY, requireHistory, type WatchHistory } from "./watch-history.ts";
@@ -32,6 +32,7 @@ export interface WatchServiceOptions {
 interface Served {
   readonly stream: WatchStream;
   readonly end: (error: unknown) => void;
+  readonly account: StreamAccount | undefined;
 }
 
 /** etcdserverpb.Watch: connects the hub's streams to the transport's streams. */
@@ -55,10 +56,11 @@ export class WatchService {
       onDrained: () => stream.drained(),
       onEnd: () => stream.close(),
     });
+    const account = this.#options.shares?.watchAccountOf(call);
     const stream = hub.openStream({
       output,
       group: call.peer,
-      account: this.#options.shares?.watchAccountOf(call),
+      account,
       fragmentBytes,
       progressIntervalMs: progressIntervalMs * (1 + prng.float() / 10),
     });
@@ -67,15 +69,19 @@ export class WatchService {
       output.end();
       failWith(call, error);
     };
-    this.#follow(call, { stream, end }, undefined);
+    const served = { stream, end, account };
+    this.#follow(call, served, undefined);
     call.onMessage = (message) => {
       try {
         const { requestUnion } = decodeMessage(etcdserverpb.WatchRequest, message);
         switch (requestUnion?.$case) {
-          case "createRequest":
-            if (!this.#options.identities.areNeeded) stream.create(requestUnion.value);
-            else this.#createPermitted(call, { stream, end }, requestUnion.value);
+          case "createRequest": {
+            const created = this.#create(call, served, requestUnion.value);
+            // Later requests must not overtake this one.
+            if (created !== undefined) call.pause();
+            created?.then(() => call.resume(), end);
             break;
+          }
           case "cancelRequest":
             stream.cancel(requestUnion.value.watchId);
             break;
@@ -109,38 +115,40 @@ export class WatchService {
   /**
    * A refusal ends only this watch. UNAVAILABLE ends the stream, so that the client opens another.
    */
-  #createPermitted(
+  #create(
     call: StreamCall,
-    { stream, end }: Served,
+    served: Served,
     request: etcdserverpb.WatchCreateRequest,
-  ): void {
+  ): Promise<void> | undefined {
     const { auth, identities } = this.#options;
+    const { stream, account } = served;
+    const admit = (): Promise<void> | undefined => {
+      const reclaimed = account?.reclaim(request.key.length + request.rangeEnd.length);
+      if (reclaimed === undefined) stream.create(request);
+      // It begins again, since permissions may change during the wait.
+      return reclaimed?.then(() => this.#create(call, served, request));
+    };
+    if (!identities.areNeeded) return admit();
     const key = request.key.length === 0 ? LEAST_KEY : request.key;
     const create = (who: AuthInfo = NOBODY) => {
       const refusal = auth.accessRefusal(who, "read", { key, rangeEnd: request.rangeEnd });
       if (refusal !== undefined) return deny(apiError(refusal));
-      this.#follow(call, { stream, end }, who);
-      stream.create(request);
+      this.#follow(call, served, who);
+      return admit();
     };
-    const deny = (error: unknown) => {
+    const deny = (error: unknown): undefined => {
       if (!(error instanceof ApiError) || error.code === Status.UNAVAILABLE) throw error;
       recordOf(call)?.watchDenied(request, error);
       stream.create(request, { denied: statusText(error) });
     };
     try {
       const found = identities.of(call);
-      if (!(found instanceof Promise)) {
-        create(found);
-        return;
-      }
-      // Later requests must not overtake this one.
-      call.pause();
-      found
+      if (!(found instanceof Promise)) return create(found);
+      return found
         .catch((error: unknown) => this.#identifyCaughtUp(call, error))
-        .then(create, deny)
-        .then(() => call.resume(), end);
+        .then(create, deny);
     } catch (error) {
-      deny(error);
+      return deny(error);
     }
   }
 
