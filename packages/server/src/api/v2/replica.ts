@@ -16,6 +16,8 @@ export interface ReplicaOptions {
   readonly access: V2Access;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Called if a reload has skipped changes that are no longer stored, which watches would miss. */
+  readonly onGap?: () => void;
 }
 
 /**
@@ -167,6 +169,7 @@ export class Replica {
       key = Buffer.concat([kvs.at(-1)!.key, Buffer.alloc(1)]);
     }
     const { events, sizes } = await this.#readHistory(content.index, revision);
+    if (content.index - events.length > this.#content.index) this.#options.onGap?.();
     this.#watch = new AbortController();
     this.#content = content;
     this.#isLoaded = true;

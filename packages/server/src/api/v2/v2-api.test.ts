@@ -60,6 +60,17 @@ describe("the v2 API", () => {
     expect((await ask("/v2/keys/old")).status).toBe(404);
   });
 
+  it("ends a watch that would miss changes which are no longer stored", async () => {
+    const { modifiedIndex } = (await ask("/v2/keys/gap", "PUT", { value: "x" })).json.node;
+    const watch = await fetch(`${url}/v2/keys/gap?wait=true`);
+    await askV3("kv/put", { key: base64("/v2/index"), value: base64(`${modifiedIndex + 5}`) });
+    // A record that is no event makes the member reload.
+    await askV3("kv/put", { key: base64("/v2/events/999") });
+    await ask("/v2/keys/gap", "PUT", { value: "y" });
+    expect(await watch.text()).toBe("");
+    expect((await ask(`/v2/keys/gap?wait=true&waitIndex=${modifiedIndex + 1}`)).status).toBe(400);
+  });
+
   it("says in the log why keys don't expire", async () => {
     const lines: string[] = [];
     const flags = { "enable-v2": "true" };

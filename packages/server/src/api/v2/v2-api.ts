@@ -43,7 +43,7 @@ export class V2Api {
   constructor(options: V2Options) {
     this.#options = options;
     const { access, clock, logger, keysBytesMax } = options;
-    const replica = new Replica(options);
+    const replica = new Replica({ ...options, onGap: () => this.endWatches() });
     const changes = new Changes({ access, replica, clock, logger, keysBytesMax });
     const stats = new StoreStats();
     this.#replica = replica;
