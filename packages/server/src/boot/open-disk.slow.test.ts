@@ -276,3 +276,42 @@ describe("a new log", () => {
     expect(files.readdirSync(volume)).toContain("lost+found");
   });
 });
+
+describe("the zeros after the WAL's last record", () => {
+  const MIB = 2 ** 20;
+  const durable = { unsafeNoSync: false, walSegmentBytes: 32 * MIB };
+
+  test("are read once", async () => {
+    await start(durable);
+    let readBytes = 0;
+    const open: typeof nodeFileSystem.open = async (path, mode) => {
+      const file = await nodeFileSystem.open(path, mode);
+      const read = file.read.bind(file);
+      file.read = async (into, position) => {
+        const count = await read(into, position);
+        if (path.endsWith(".wal")) readBytes += count;
+        return count;
+      };
+      return file;
+    };
+    await start({ ...durable, fs: { ...nodeFileSystem, open } });
+    expect(readBytes).toBeGreaterThanOrEqual(32 * MIB);
+    expect(readBytes).toBeLessThan(40 * MIB);
+  });
+
+  test("are no end if a later write follows them, however far on", async () => {
+    const { log, backend, ...disk } = await openDisk(options(durable));
+    const state = { term: 2, vote: 0n, commit: POSITION.index };
+    const path = at(join("wal", segmentName(0, 0).name));
+    const endBytes = files.readFileSync(path).findLastIndex((byte) => byte !== 0) + 1;
+    for (const [i, bytes] of [3 * MIB, 40].entries()) {
+      const entries = makeEntries(POSITION.index + 1 + i, 1, { term: 2, bytes });
+      await log.wal.append(state, entries, { sync: true });
+    }
+    await backend.close();
+    await closeDisk({ ...disk, log, backend });
+    const holeStart = endBytes + (-endBytes & 7);
+    files.writeFileSync(path, files.readFileSync(path).fill(0, holeStart, 3 * MIB));
+    await expect(start(durable)).rejects.toThrow("was written after its sync");
+  });
+});

@@ -128,8 +128,9 @@ async function recover(options: OpeningOptions, context: InstallContext): Promis
     const stored = store.summary.position;
     await dataDir.lockLog();
     await options.beforeLogRecovery?.(dataDir, stored);
-    if (!options.unsafeNoSync) await secureLog(fs, dataDir.walDirectory);
-    const wal = await summarizeWal(context, { applied: stored.index, loading: LOG_LOADING });
+    const zerosFrom = options.unsafeNoSync ? undefined : await secureLog(fs, dataDir.walDirectory);
+    const reading = { applied: stored.index, loading: LOG_LOADING, zerosFrom };
+    const wal = await summarizeWal(context, reading);
 
     // Judge.
     const verdict = judge({ paths: dataDir, store: store.summary, wal });

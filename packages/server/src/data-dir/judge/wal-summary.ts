@@ -15,6 +15,7 @@ import {
   type CollectedWal,
   collectWal,
   hasWal,
+  type ReadWalOptions,
   readOutline,
   type WalOutline,
 } from "../wal/read-wal.ts";
@@ -66,7 +67,7 @@ export interface WalLocation {
   readonly dataDir: DataDirPaths;
 }
 
-export interface SummaryOptions {
+export interface SummaryOptions extends Pick<ReadWalOptions, "zerosFrom"> {
   /** The store's applied index. */
   readonly applied: LogIndex;
   /** How much of the entries' data stays in memory. Default: none. */
@@ -112,6 +113,7 @@ export async function summarizeWal(
       fs,
       directory,
       snapshot: start,
+      zerosFrom: options.zerosFrom,
       loading: loading ? { ...loading, applied } : { applied: Infinity, bytesMax: 0 },
       onCorruption,
       onEntry(entry) {

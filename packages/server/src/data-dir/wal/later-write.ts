@@ -14,13 +14,15 @@ export interface Gap {
   readonly offsetBytes: number;
   /** Whether the last hard state before it has a stamp. */
   readonly isStamped: boolean;
+  /** The segment is known to hold only zeros from here on; undefined: it is read to its end. */
+  readonly zerosFrom?: number | undefined;
 }
 
 const LENGTH_BYTES = 8;
 
 /** @returns the offset of a record that was written after the bytes at `gap` were durable */
 export async function findLaterWrite(file: File, gap: Gap): Promise<number | undefined> {
-  const bytes = await readData(file, gap.offsetBytes);
+  const bytes = await readData(file, gap);
   let crc: number | undefined;
   /** The types of the last two records, as long as each continues the checksum of the one before. */
   let types: number[] = [];
@@ -62,14 +64,14 @@ function frameAt(bytes: Buffer, at: number) {
   }
 }
 
-/** The file from `start` on, without the chunks of zeros at its end. */
-async function readData(file: File, start: number): Promise<Buffer> {
+/** The file from the gap on, without the chunks of zeros at its end. */
+async function readData(file: File, { offsetBytes, zerosFrom = Infinity }: Gap): Promise<Buffer> {
   const zeros = Buffer.alloc(Math.min(READ_CHUNK_BYTES, await file.sizeBytes()));
   const chunk = Buffer.allocUnsafe(zeros.length);
   const chunks: Buffer[] = [];
   let dataChunks = 0;
-  for (let at = start; ; at += chunks.at(-1)!.length) {
-    const count = await file.read(chunk, at);
+  for (let at = offsetBytes; ; at += chunks.at(-1)!.length) {
+    const count = at < zerosFrom ? await file.read(chunk, at) : 0;
     if (count === 0) return Buffer.concat(chunks.slice(0, dataChunks));
     const [read, empty] = [chunk.subarray(0, count), zeros.subarray(0, count)];
     if (read.equals(empty)) chunks.push(empty);

@@ -41,7 +41,7 @@ export interface WalContent {
   readonly replacedBy: WalSnapshot | undefined;
 }
 
-export interface ReadWalOptions {
+export interface ReadWalOptions extends Pick<ScanOptions, "zerosFrom"> {
   readonly fs: FileSystem;
   readonly directory: string;
   readonly snapshot: WalStart;
@@ -184,6 +184,7 @@ export async function collectWal(options: ReadWalOptions): Promise<CollectedWal>
     directory,
     segments,
     refusesHoles: true,
+    zerosFrom: options.zerosFrom,
     onCorruption,
     onRecord: (record) => collector.add(record),
   });

@@ -39,6 +39,8 @@ export interface ScanOptions {
   readonly reusesMemory?: boolean;
   /** Reads the rest of the last segment too, and refuses an end that later writes have followed. */
   readonly refusesHoles?: boolean;
+  /** What `secureLog` has returned, if nothing was written since. */
+  readonly zerosFrom?: number | undefined;
   /** If given, it takes the error of a corrupt or unreadable record, and the scan ends there. */
   readonly onCorruption?: ((error: StorageError) => void) | undefined;
 }
@@ -57,7 +59,7 @@ export async function scanSegments(options: ScanOptions): Promise<ScanEnd> {
       const isLast = i === segments.length - 1;
       const scan = new SegmentScan(reader, end.crc, isLast, onRecord);
       end = await scan.run();
-      if (isLast && options.refusesHoles) end = await scan.refuseHole(end);
+      if (isLast && options.refusesHoles) end = await scan.refuseHole(end, options.zerosFrom);
     } catch (cause) {
       const error = fromSystemError(cause, "read", path);
       if (options.onCorruption === undefined) throw error;
@@ -116,9 +118,9 @@ class SegmentScan {
   }
 
   /** @returns `end`, or a later one if the WAL has grown since */
-  async refuseHole(end: ScanEnd): Promise<ScanEnd> {
+  async refuseHole(end: ScanEnd, zerosFrom: number | undefined): Promise<ScanEnd> {
     const { offsetBytes } = end;
-    const gap = { offsetBytes, isStamped: this.#isStamped };
+    const gap = { offsetBytes, isStamped: this.#isStamped, zerosFrom };
     const later = await findLaterWrite(this.#reader.file, gap);
     if (later === undefined) return end;
     // A running member may have written both places since the first one was read.

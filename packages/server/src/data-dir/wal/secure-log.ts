@@ -26,16 +26,18 @@ import { PREPARED_NAME, removePrepared } from "./segment-pipeline.ts";
  * The other segments are only synced, which costs nothing except after a run that never synced. The
  * directories are synced last: a journaling file system that failed to write a directory entry
  * writes nothing more.
+ * @returns an offset from which on the last segment holds only zeros, which a scan need not read again
  * @throws StorageError "NOT_FOUND" | "NO_SPACE" | "IO"
  */
-export async function secureLog(fs: FileSystem, directory: string): Promise<void> {
+export async function secureLog(fs: FileSystem, directory: string): Promise<number> {
   try {
     const segments = await listSegments(fs, directory);
     for (const { name } of segments.slice(0, -1)) {
       await withFile(await fs.open(join(directory, name), "read"), (file) => file.sync());
     }
-    await copyAnew(fs, directory, segments.at(-1)!.name);
+    const zerosFrom = await copyAnew(fs, directory, segments.at(-1)!.name);
     await syncNames(fs, directory);
+    return zerosFrom;
   } catch (cause) {
     throw fromSystemError(cause, "make durable the log in", directory);
   }
@@ -44,22 +46,25 @@ export async function secureLog(fs: FileSystem, directory: string): Promise<void
 /**
  * Replaces a segment with a copy. After a crash before the rename, the next start removes the copy.
  */
-async function copyAnew(fs: FileSystem, directory: string, name: string): Promise<void> {
+async function copyAnew(fs: FileSystem, directory: string, name: string): Promise<number> {
   const path = join(directory, name);
   const temporary = join(directory, PREPARED_NAME);
   // The disk may be full, and a preallocated segment may hold the space that the copy needs.
   await removePrepared(fs, directory);
+  let zerosFrom: number;
   try {
-    await withFile(await fs.open(path, "read"), (file) => copySegment(fs, file, temporary));
+    const source = await fs.open(path, "read");
+    zerosFrom = await withFile(source, (file) => copySegment(fs, file, temporary));
   } catch (error) {
     throw await cleanUpAfter(error, () => fs.remove(temporary));
   }
   await fs.rename(temporary, path);
+  return zerosFrom;
 }
 
-async function withFile(file: File, use: (file: File) => Promise<void>): Promise<void> {
+async function withFile<Result>(file: File, use: (file: File) => Promise<Result>): Promise<Result> {
   try {
-    await use(file);
+    return await use(file);
   } finally {
     await file.close();
   }
