@@ -366,8 +366,7 @@ export class Member {
     await Promise.all([...servers.map((server) => server.drain()), drained, scrubEnded]);
     this.#passwords.close();
     this.#leases.stop();
-    await this.#observer?.stop();
-    await this.#transfer.handOver();
+    await this.#transfer.stepDown(this.#observer?.stop());
     await this.consensus.stop();
     this.applyLoop.stop();
     await this.revisionTimes.close();
@@ -468,6 +467,7 @@ export class Member {
       heartbeatIntervalMs: options.heartbeatIntervalMs,
       electionTimeoutMs: options.electionTimeoutMs,
       initialElectionTickAdvance: options.initialElectionTickAdvance,
+      preVote: options.preVote,
       requestBytesMax: options.requestBytesMax,
       queuedBytesMax: options.proposalsQueuedBytesMax,
       apply: (entries) => this.applyLoop.push(entries),

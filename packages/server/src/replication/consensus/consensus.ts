@@ -23,6 +23,7 @@ export interface ConsensusOptions {
   readonly heartbeatIntervalMs: number;
   readonly electionTimeoutMs: number;
   readonly initialElectionTickAdvance?: boolean | undefined;
+  readonly preVote?: boolean;
   readonly requestBytesMax: number;
   /** Limits the queued proposals and, separately, a leader's entries that arrived out of order. */
   readonly queuedBytesMax?: number | undefined;
@@ -54,6 +55,7 @@ export class Consensus {
   /** How long a proposal, a read or a forwarded request may take. */
   readonly requestTimeoutMs: number;
   readonly #arriving: EarlyAppends;
+  readonly #first: FirstElection;
   readonly #held: HeldProposals;
   readonly #heartbeats: HeartbeatWatch;
   readonly #loop: ReadyLoop;
@@ -76,6 +78,7 @@ export class Consensus {
     const wake = () => this.#loop.wake();
     this.succession = new Succession({ ...options, wake });
     const { electionTimeoutMs, connectedSinceMs, members } = options;
+    this.#first = new FirstElection({ ...options, wake });
     const cause = new TimeoutCause({ node, clock, electionTimeoutMs, connectedSinceMs, members });
     this.proposer = new Proposer({
       node,
@@ -127,7 +130,7 @@ export class Consensus {
   /** Starts the timers and processes the entries found in the WAL. */
   start(): void {
     const { clock, heartbeatIntervalMs, initialElectionTickAdvance } = this.#options;
-    const first = initialElectionTickAdvance ? new FirstElection(this.#options) : undefined;
+    if (initialElectionTickAdvance) this.#first.start();
     let lastTickMs = clock.nowMs();
     this.#timers.push(
       clock.every(heartbeatIntervalMs, () => {
@@ -136,7 +139,7 @@ export class Consensus {
         lastTickMs = nowMs;
         this.succession.tick();
         this.node.tick();
-        first?.tick();
+        this.#first.tick();
         this.#arriving.tick();
         this.#held.tick();
         this.#loop.wake();
@@ -209,6 +212,7 @@ export class Consensus {
   async stop(): Promise<void> {
     for (const timer of this.#timers) timer.clear();
     this.succession.stop();
+    this.#first.stop();
     this.refuse();
     await this.#loop.stop();
   }

@@ -1,5 +1,12 @@
 import { apiError } from "@kvorum/api";
-import { type Clock, hexId, type LogIndex, type MemberId, rethrowInvariant } from "@kvorum/base";
+import {
+  type Clock,
+  hexId,
+  type LogIndex,
+  type MemberId,
+  pause,
+  rethrowInvariant,
+} from "@kvorum/base";
 import type { Cluster } from "../../../shared/cluster/cluster.ts";
 import type { LogFields, Logger } from "../../../shared/observe/logger.ts";
 import type { Consensus } from "../consensus.ts";
@@ -7,6 +14,9 @@ import type { Peers } from "../peers.ts";
 
 /** How often the transfer's outcome is polled. */
 const CHECK_MS = 10;
+
+/** How long a stopping leader follows its successor. Source: etcd polls a transfer once a tick. */
+const FOLLOW_MS = 100;
 
 /** Spaces out `yieldLeadership` attempts, or a cluster of unfit members would keep electing. */
 const YIELD_INTERVAL_MS = 60_000;
@@ -61,7 +71,22 @@ export class LeaderTransfer {
   }
 
   /**
-   * Before this member stops: if it is the leader, transfers leadership to the fittest voter, or to
+   * Call it before Raft stops. A leader hands over at once, since it no longer does its duties. It
+   * then follows its successor for a moment, whose first commits may need it for a quorum.
+   * @param lastWork the member takes part in Raft until this ends, such as the backup's last upload
+   */
+  async stepDown(lastWork: Promise<void> | undefined): Promise<void> {
+    const { consensus, clock } = this.#options;
+    const { node } = consensus;
+    const { term, isLeader } = node;
+    await Promise.all([this.handOver(), lastWork]);
+    // It may have been elected meanwhile, as when its successor stops too.
+    if (node.term !== term) await this.handOver();
+    if (isLeader && !node.isLeader) await pause(clock, FOLLOW_MS);
+  }
+
+  /**
+   * If this member is the leader, transfers leadership to the fittest voter, or to
    * the next if that one is stopping, too.
    */
   async handOver(): Promise<void> {
@@ -162,9 +187,7 @@ export class LeaderTransfer {
     consensus.wake();
     while (!isOver()) {
       if (clock.nowMs() >= deadlineMs) throw apiError("timeoutLeaderTransfer");
-      await new Promise<void>((resolve) => {
-        clock.after(CHECK_MS, resolve);
-      });
+      await pause(clock, CHECK_MS);
     }
   }
 }
