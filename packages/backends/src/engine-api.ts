@@ -23,6 +23,7 @@ export {
   type CommitHints,
   type DefragmentProgress,
   type Engine,
+  type EngineCounters,
   type Op,
   type OpenOptions,
   type ScanBatch,

@@ -34,6 +34,7 @@ export {
   COMMIT_OPS_MAX,
   type DefragmentProgress,
   type Engine,
+  type EngineCounters,
   type Op,
   type OpenOptions,
   type ScanBatch,

@@ -163,6 +163,9 @@ const FIXED_OPTIONS = {
   // Larger values go into blob files, which keeps the tree small. The default is to have none.
   minBlobSize: 2_048,
   maxWriteBufferSizeToMaintain: 1,
+  enableStats: true,
+  // Tickers only, since timers would read the clock for each get. Source: kExceptHistogramOrTimers.
+  statsLevel: 1,
   infoLogLevel: 2,
   maxLogFileSize: 1_000_000,
   // A single writer has no conflicts; optimistic mode would check for them before each commit.

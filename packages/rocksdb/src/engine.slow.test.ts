@@ -223,3 +223,16 @@ test.skipIf(missing !== undefined)("prefetching reads every key that it is given
     false,
   ]);
 });
+
+test.skipIf(missing !== undefined)("it counts its flushes and the hits of its cache", async () => {
+  const { engine } = await import(built);
+  const store = await engine.open({ directory: scratchDirectory("rocksdb") });
+  onTestFinished(() => store.close());
+  await store.commit([{ bucket: "key", key: Buffer.of(1), value: Buffer.alloc(100) }]);
+  await store.defragment(() => {});
+  store.get("key", Buffer.of(1));
+  const before = store.counters();
+  store.get("key", Buffer.of(1));
+  expect(before.flush_written_bytes_total).toBeGreaterThan(0);
+  expect(store.counters().cache_hits_total).toBeGreaterThan(before.cache_hits_total);
+});

@@ -1,6 +1,7 @@
 import type { Readable, Transaction } from "@harperfast/rocksdb-js";
 import { BackendError, type Bucket, defineEngine } from "@kvorum/backends/define";
 import { compact } from "./compact.ts";
+import { countersOf } from "./counters.ts";
 import { closeDatabase, type Database, openDatabase, openReadOnly } from "./database.ts";
 import { DiskPace } from "./disk-pace.ts";
 import { FileCheck } from "./format/file-check.ts";
@@ -99,6 +100,7 @@ export const engine = defineEngine({
       isWhole: (path) => files.isWhole(path),
 
       stat: () => sizeOf(database),
+      counters: () => countersOf(database, writeBuffer),
 
       compact: (request) => compact(database, request!),
 

@@ -16,6 +16,9 @@ declare module "@harperfast/rocksdb-js" {
     readonly maxWriteBufferSizeToMaintain: number;
     /** Values of this many bytes and more are stored in blob files. */
     readonly minBlobSize: number;
+    /** Whether RocksDB keeps statistics, and how many: a value of its `StatsLevel`. */
+    readonly enableStats: boolean;
+    readonly statsLevel: number;
     /** 2 is a warning. */
     readonly infoLogLevel: number;
     /** Bytes of the file LOG, for people; there are up to five. */
@@ -85,6 +88,8 @@ declare module "@harperfast/rocksdb-js" {
     getDBIntProperty(name: string): number | undefined;
     /** The same for a text. */
     getDBProperty(name: string): string | undefined;
+    /** A ticker of the whole database. */
+    getStat(name: string): number | undefined;
     /** Closes every handle of the path, even after a failed write, and deletes the directory. */
     destroy(): void;
     isOpen(): boolean;

@@ -39,8 +39,9 @@ export async function metricsPage(): Promise<string> {
   };
   const blocks = [
     "# Metrics",
-    "These are the metrics that Kvorum adds to etcd's at `/metrics`. They are the same on every " +
-      "engine, and for a single member as for a cluster. Counters start at 0 with the process.",
+    "These are the metrics that Kvorum adds to etcd's at `/metrics`. They are the same for a " +
+      "single member as for a cluster, and on every engine but for its own " +
+      "[counters](../engines.md#counters). Counters start at 0 with the process.",
     "[Monitor](../operations/monitor.md#metrics) says what to watch, and explains the values of " +
       "the labels `queue`, `work` and `budget`. [Compatibility](../compatibility.md#metrics) " +
       "lists the metrics of etcd that differ or are absent.",
@@ -94,6 +95,7 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
       clusterId: "any",
       peers: [{ id: 1n, name: "any", isLearner: false }],
       engine: "any",
+      engineCounters: { any: 0, any_total: 0 },
       limits: features.includes("limits") ? { isFileValid: true, uses: [limit] } : undefined,
       certificates: [{ flag: "any", position: 1, subject: "any", notBeforeMs: 0, notAfterMs: 0 }],
       corruption: "any",

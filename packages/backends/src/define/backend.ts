@@ -6,6 +6,7 @@ import type {
   Bucket,
   Capabilities,
   DefragmentProgress,
+  EngineCounters,
   Op,
   OpenOptions,
   View,
@@ -189,6 +190,11 @@ export class DefinedBackend implements FastBackend {
     this.#lifecycle.health.check();
     const { bytes } = this.#size;
     return this.#stat ?? { sizeBytes: bytes, sizeInUseBytes: bytes };
+  }
+
+  counters(): EngineCounters {
+    this.#lifecycle.health.check();
+    return this.#store.counters?.() ?? {};
   }
 
   defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {

@@ -164,6 +164,7 @@ function mistakeIn(store: Store): string | undefined {
     return "its store has defragment, which is never called: name it compact";
   }
   if (types.isAsyncFunction(store.afterWrite)) return "afterWrite must be synchronous";
+  if (types.isAsyncFunction(store.counters)) return "counters must be synchronous";
   if (store.stat === undefined) return undefined;
   const stat = store.stat();
   if (Number.isFinite(stat?.sizeBytes) && Number.isFinite(stat.sizeInUseBytes)) return undefined;

@@ -1,4 +1,4 @@
-import type { BackendStat, Bucket, CommitHints, Op } from "../port/port.ts";
+import type { BackendStat, Bucket, CommitHints, EngineCounters, Op } from "../port/port.ts";
 import type { SettingsDeclaration, SettingValues } from "../shared/settings/read-settings.ts";
 
 /** A record as the engine keeps it: the bytes are those that `write` was given. */
@@ -67,6 +67,12 @@ export interface Store extends Scannable {
 
   /** The store's size; called after each write. Default: the size of the directory's files. */
   stat?(): BackendStat;
+
+  /**
+   * The library's own counters, which become metrics and show in the bench. Synchronous. It is
+   * called at any time in the thread that calls `get`, even if `module` is set.
+   */
+  counters?(): EngineCounters;
 
   /**
    * Reclaims unused space. Writes wait until it returns or its promise settles, unless the engine

@@ -143,6 +143,7 @@ export function withLongKeys(store: Store, keyBytesMax = KEY_BYTES_MAX): Store {
         ),
     }),
     ...(store.stat && { stat: () => store.stat!() }),
+    ...(store.counters && { counters: () => store.counters!() }),
     ...(store.compact && { compact: (request) => store.compact!(request) }),
     ...(store.view && {
       async view() {

@@ -57,6 +57,7 @@ async function plainBackend(backend: Backend, engine: Engine, directory: string)
     commit: (ops) => checked(() => backend.commit(ops)),
     view: async () => plainView(await checked(() => backend.view())),
     stat: () => backend.stat(),
+    ...(backend.counters && { counters: () => backend.counters!() }),
     defragment: (onProgress, maySkipPauses) =>
       checked(() => backend.defragment(onProgress, maySkipPauses)),
     close: () => backend.close(),

@@ -86,6 +86,14 @@ export interface BackendStat {
   readonly sizeInUseBytes: number;
 }
 
+/**
+ * What an engine tells about its own work, by names in snake_case with the unit last. A name that
+ * ends in `_total` is a sum since the store was opened, such as `cache_hits_total`. Any other is a
+ * figure of the present, such as `free_pages`. The bench knows one name: `cache_capacity_bytes` is
+ * how much data the engine's own caches and write buffers can serve without reading its files.
+ */
+export type EngineCounters = Readonly<Record<string, number>>;
+
 export interface DefragmentProgress {
   readonly doneBytes: number;
   readonly totalBytes: number;
@@ -117,6 +125,9 @@ export interface Backend {
 
   /** Cheap: called on every write for the quota. */
   stat(): BackendStat;
+
+  /** Called for each scrape of the metrics, so it must not wait for a commit or walk the store. */
+  counters?(): EngineCounters;
 
   /**
    * Reclaims unused space. Reads and commits may either continue or wait meanwhile. A second call

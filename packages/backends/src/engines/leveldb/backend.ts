@@ -6,6 +6,7 @@ import type {
   Bucket,
   Capabilities,
   DefragmentProgress,
+  EngineCounters,
   Op,
   OpenOptions,
   View,
@@ -27,6 +28,7 @@ import { ScanThread } from "../../shared/scan/scan-thread.ts";
 import type { VerifyMessage } from "../../shared/scan/serve-verification.ts";
 import { ThreadView } from "../../shared/scan/thread-view.ts";
 import { EngineThread } from "../../shared/thread/engine-thread.ts";
+import { countersOf } from "./counters.ts";
 import { type DefragmentHost, defragment, reclaim } from "./defragment.ts";
 import { BlockHints } from "./format/block-hints.ts";
 import { BlockIndexes } from "./format/block-indexes.ts";
@@ -43,6 +45,7 @@ import {
 import type { LeveldbStore } from "./open-store.ts";
 import { type LinkedTables, oldLinks, releaseLinks, removeLinks } from "./recovery/table-links.ts";
 import { UnverifiedTables } from "./recovery/unverified-tables.ts";
+import type { LeveldbSettings } from "./settings.ts";
 import type { Results, StoreThreadData, Work } from "./thread/messages.ts";
 
 export const CAPABILITIES: Capabilities = {
@@ -61,6 +64,7 @@ interface LeftToDo {
 export interface LeveldbBackendOptions extends LeftToDo {
   readonly warn: OpenOptions["warn"];
   readonly values: ValueEncoding;
+  readonly settings: LeveldbSettings;
 }
 
 /** The two uses of the store's one worker thread. */
@@ -79,6 +83,7 @@ export class LeveldbBackend implements FastBackend {
   readonly #warn: OpenOptions["warn"];
   readonly #store: LeveldbStore;
   readonly #values: ValueEncoding;
+  readonly #settings: LeveldbSettings;
   readonly #size: EstimatedSize;
   readonly #lifecycle: Lifecycle;
   readonly #scratch = new KeyScratch();
@@ -95,6 +100,8 @@ export class LeveldbBackend implements FastBackend {
   #changedBytes = 0;
   /** Bytes deleted since then, as reported by `noteDeleted`. */
   #deletedBytes = 0;
+  /** How long `CommitThrottle` has delayed commits. */
+  #throttledMs = 0;
 
   private constructor(
     directory: string,
@@ -105,6 +112,7 @@ export class LeveldbBackend implements FastBackend {
     this.#directory = directory;
     this.#warn = warn;
     this.#values = values;
+    this.#settings = options.settings;
     this.#store = store;
     this.#size = size;
     this.#lifecycle = new Lifecycle(directory, {
@@ -169,6 +177,12 @@ export class LeveldbBackend implements FastBackend {
     this.#lifecycle.health.check();
     const sizeBytes = this.#size.bytes;
     return { sizeBytes, sizeInUseBytes: sizeBytes };
+  }
+
+  counters(): EngineCounters {
+    this.#lifecycle.health.check();
+    const throttled = { write_throttle_seconds_total: this.#throttledMs / 1000 };
+    return { ...countersOf(this.#store, this.#settings), ...throttled };
   }
 
   defragment(
@@ -241,7 +255,8 @@ export class LeveldbBackend implements FastBackend {
       const bytes = count + ownBytes;
       const written = this.#thread().commits.commit(ops);
       onCopied?.();
-      await written;
+      const throttledMs = (await written) as number;
+      this.#throttledMs += throttledMs;
       this.#size.grow(bytes);
       this.#changedBytes += bytes + deletions * LEVELDB_DELETED_BYTES;
       this.#reclaimWhenDue();

@@ -1,5 +1,6 @@
 import { defineEngine } from "../../define/define-engine.ts";
 import { SCAN_BATCH_BYTES_MAX, SCAN_BATCH_RECORDS_MAX } from "../../shared/limits.ts";
+import { countersOf } from "./counters.ts";
 import { FIRST_KEY, LAST_KEY, storedKey, storedRange } from "./key-codec.ts";
 import { LogNames } from "./log-names.ts";
 import { openStore } from "./open-store.ts";
@@ -58,6 +59,7 @@ export const engine = defineEngine({
           gte = Buffer.concat([entries.at(-1)![0], Buffer.alloc(1)]);
         }
       },
+      counters: () => countersOf(store, settings),
       async compact() {
         // First what is in memory: LevelDB decides before it writes that how many levels there are.
         await store.compactRange(FIRST_KEY, FIRST_KEY);

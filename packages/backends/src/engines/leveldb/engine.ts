@@ -81,7 +81,8 @@ async function open(
     if (logs.length > 1) await redoLogs(store, logs);
     const leftovers = await oldLinks(directory, unverified?.links);
     if (live !== undefined) await joinVersions(store, { directory, live, onRemovalError });
-    return await LeveldbBackend.create(directory, store, { unverified, leftovers, warn, values });
+    const options = { unverified, leftovers, warn, values, settings };
+    return await LeveldbBackend.create(directory, store, options);
   } catch (error) {
     await store?.close();
     if (unverified !== undefined)

@@ -5,6 +5,7 @@ import type {
   Bucket,
   Capabilities,
   DefragmentProgress,
+  EngineCounters,
   Op,
   OpenOptions,
   View,
@@ -28,6 +29,7 @@ import { Verification } from "../../shared/scan/verification.ts";
 import { EngineThread } from "../../shared/thread/engine-thread.ts";
 import type { Commits } from "./commit/messages.ts";
 import { awaitCommits } from "./commit/start-commits.ts";
+import { countersOf } from "./counters.ts";
 import { removeDataInSteps } from "./data-file.ts";
 import { type DefragmentHost, defragment } from "./defragment/defragment.ts";
 import { type Environment, pinNow, statOf } from "./environment.ts";
@@ -165,6 +167,11 @@ export class LmdbBackend implements FastBackend {
     this.#lifecycle.health.check();
     this.#stat ??= statOf(this.#environment);
     return this.#stat;
+  }
+
+  counters(): EngineCounters {
+    this.#lifecycle.health.check();
+    return countersOf(this.#environment);
   }
 
   defragment(

@@ -14,6 +14,7 @@ import { VALUE_SETTINGS } from "../../shared/compression/value-encoding.ts";
 import { explainWrite } from "../../shared/os/write-error.ts";
 import { yieldToEvents } from "../../shared/scan/scan-batch.ts";
 import { startCommits } from "./commit/start-commits.ts";
+import { countersOf } from "./counters.ts";
 import {
   copyFile,
   currentDataFile,
@@ -63,6 +64,7 @@ export const engine = defineEngine({
         current.root.resetReadTxn();
       },
       stat: () => statOf(current),
+      counters: () => countersOf(current),
       async compact() {
         const old = current;
         await copyRecords(old, copyFile(directory));

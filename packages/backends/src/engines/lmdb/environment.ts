@@ -105,12 +105,13 @@ export function statOf(environment: Environment): BackendStat {
 interface TreeStats {
   readonly entryCount: number;
   readonly pageSize: number;
+  readonly treeDepth: number;
   readonly treeBranchPageCount: number;
   readonly treeLeafPageCount: number;
   readonly overflowPages: number;
 }
 
-interface LmdbStats extends TreeStats {
+export interface LmdbStats extends TreeStats {
   readonly root: TreeStats;
   readonly free: TreeStats;
   readonly lastPageNumber: number;

@@ -9,6 +9,7 @@ import {
   type Bucket,
   type Capabilities,
   type DefragmentProgress,
+  type EngineCounters,
   type Op,
   type OpenOptions,
   type View,
@@ -27,6 +28,7 @@ import type { LazyScanThread } from "../../shared/scan/lazy-scan-thread.ts";
 import { ThreadView } from "../../shared/scan/thread-view.ts";
 import { BatchLookup } from "./batch-lookup.ts";
 import type { Connection, Statement } from "./connection.ts";
+import { countersOf } from "./counters.ts";
 import { type DefragmentHost, defragment } from "./defragment.ts";
 import { PagedTables } from "./format/paged-tables.ts";
 import {
@@ -191,6 +193,11 @@ export class SqliteBackend implements FastBackend {
   stat(): BackendStat {
     this.#lifecycle.health.check();
     return this.#stat;
+  }
+
+  counters(): EngineCounters {
+    this.#lifecycle.health.check();
+    return countersOf(this.#connection);
   }
 
   defragment(onProgress: (progress: DefragmentProgress) => void): Promise<void> {

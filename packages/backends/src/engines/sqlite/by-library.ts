@@ -3,6 +3,7 @@ import { defineEngine } from "../../define/define-engine.ts";
 import type { StoredEntry } from "../../define/definition.ts";
 import { BUCKETS, type Bucket, type Op } from "../../port/port.ts";
 import { openConnection } from "./connection.ts";
+import { countersOf } from "./counters.ts";
 import { SQLITE_DELETED_BYTES_MAX } from "./limits.ts";
 import { SETTINGS } from "./settings.ts";
 
@@ -46,6 +47,7 @@ export const engine = defineEngine({
           else tables[bucket].put.run(key, value);
         }
       }),
+      counters: () => countersOf(connection),
       compact() {
         connection.exec("VACUUM");
         connection.pragma("wal_checkpoint(TRUNCATE)");

@@ -1,6 +1,8 @@
-import { withoutRemedy } from "@kvorum/base";
+import { BackendError, type EngineCounters } from "@kvorum/backends";
+import { messageOf, withoutRemedy } from "@kvorum/base";
 import { type ClientMemory, HOLDINGS } from "../../shared/admission/client-memory.ts";
 import { etcdVersion } from "../../shared/config/version.ts";
+import type { Logger } from "../../shared/observe/logger.ts";
 import type { NodeFacts } from "../../shared/observe/metrics.ts";
 import type { NodeStats } from "../../shared/observe/node-stats.ts";
 import type { BudgetUse } from "../../shared/observe/resource-metrics.ts";
@@ -103,6 +105,18 @@ export function budgetUseOf(
     ["auth", auth.records.heapBytes, budgets.auth],
   ];
   return rows.map(([name, usedBytes, limitBytes]) => ({ name, usedBytes, limitBytes }));
+}
+
+/** An engine that can't tell its counters must not cost the member all its other metrics. */
+export function engineCountersOf({ store }: Member, logger: Logger): EngineCounters | undefined {
+  try {
+    return store.backend.counters?.();
+  } catch (error) {
+    // A store is closed for a moment while a leader's snapshot replaces it.
+    if (error instanceof BackendError && error.code === "CLOSED") return undefined;
+    logger.warn("failed to read the storage engine's counters", { error: messageOf(error) });
+    return undefined;
+  }
 }
 
 /** What the metrics say in words; before the member has started, only the versions. */

@@ -19,7 +19,7 @@ import type { Member } from "../member/member.ts";
 import { type ChosenEngine, chooseEngine, type EngineObjects } from "./choose-engine.ts";
 import type { ConversionDisplay } from "./convert-at-start.ts";
 import { memberOptionsOf } from "./member-options-of.ts";
-import { budgetUseOf, factsOf, statsOf } from "./member-stats.ts";
+import { budgetUseOf, engineCountersOf, factsOf, statsOf } from "./member-stats.ts";
 import { memoryBudgetsOf, sharedMemoryBytes } from "./memory-budgets.ts";
 import { NodePorts, type Served } from "./node-ports.ts";
 import { NodeRepair } from "./repair-at-start.ts";
@@ -84,8 +84,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
   requireKoffi();
   const limitsFile = openLimitsFile(given);
   let found = await readDirectory(given, disk);
-  const { config } = found;
-  const phase = new Phase({ clock: nodeClock, logger });
+  const [config, phase] = [found.config, new Phase({ clock: nodeClock, logger })];
   const options = { ...given, config, phase };
   const backup = await openBackupIfSet(config, logger);
   const repair = new NodeRepair({
@@ -110,6 +109,7 @@ export async function startNode(given: NodeOptions): Promise<StartedNode> {
     facts: () => ({
       ...factsOf(member, { engine: found.chosen.engine.name, repairing: repair.running?.reason }),
       certificates: certificates(),
+      engineCounters: member && engineCountersOf(member, logger),
     }),
   });
   const { onFault, onRemoved, signal } = options;

@@ -1,3 +1,4 @@
+import type { EngineCounters } from "@kvorum/backends";
 import { type Clock, turn } from "@kvorum/base";
 import { thisBuild } from "@kvorum/base/node";
 import type { Registry } from "@prometheus-io/client";
@@ -11,6 +12,7 @@ import {
 } from "../config/feature-gates.ts";
 import { type CertificateFacts, certificateFamilies } from "./certificate-metrics.ts";
 import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.ts";
+import { engineFamilies } from "./engine-metrics.ts";
 import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.ts";
 import {
   createLabelledFamilies,
@@ -41,6 +43,7 @@ export interface NodeFacts extends CertificateFacts, LimitFacts, RepairFacts, Cl
   readonly clusterVersion: string | undefined;
   /** "lmdb" */
   readonly engine: string;
+  readonly engineCounters?: EngineCounters | undefined;
   /** Those that are raised, each with the member that raised it, in hex. */
   readonly alarms?: readonly { readonly type: string; readonly memberId: string }[] | undefined;
 }
@@ -96,6 +99,7 @@ export function createMetrics(options: MetricsOptions): Metrics {
     alarmsFamily(() => facts),
     ...certificateFamilies(() => facts),
     ...clusterFamilies(() => facts),
+    ...engineFamilies(() => facts.engineCounters),
     ...repairFamilies(() => facts),
     ...limitFamilies(() => facts),
     gatesFamily(options.featureGates),

@@ -113,10 +113,12 @@ async function close(): Promise<void> {
   await store.close();
 }
 
-async function write(packed: Buffer): Promise<void> {
+/** @returns the milliseconds by which the throttle has delayed the commit */
+async function write(packed: Buffer): Promise<number> {
   // Read the manifest as it grows, so that a view need not read all of it at once.
   const live = manifest!.read();
   const pauseMs = throttle.admit(packed.length, live);
   if (pauseMs > 0) await new Promise<void>((resolve) => nodeClock.after(pauseMs, resolve));
   await logNames.durably(() => writer.write(packed, isSpanning ? LAST_KEY : undefined));
+  return pauseMs;
 }
