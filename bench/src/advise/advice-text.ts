@@ -1,6 +1,6 @@
 import { isEtcd, type ReportedTarget } from "../compare/run-record.ts";
 import { replayNotes } from "../replay/replay-notes.ts";
-import { roundsRun } from "../report/conditions.ts";
+import { hasFaults, roundsRun } from "../report/conditions.ts";
 import type { FigureLine } from "../report/figure-cells.ts";
 import {
   formatFinding,
@@ -12,7 +12,7 @@ import {
 } from "../report/format.ts";
 import type { Paragraph } from "../report/paragraphs.ts";
 import type { Verdict } from "../statistics/paired-ratio.ts";
-import { type Advice, hasFaults } from "./advice.ts";
+import type { Advice } from "./advice.ts";
 
 /** The advice in words, for every form of the report. */
 export function adviceText(advice: Advice): Paragraph[] {

@@ -1,8 +1,9 @@
 import { type Comparison, isEtcd, type ReportedTarget } from "../compare/run-record.ts";
 import { rowName } from "../compare/settings.ts";
+import { hasFaults } from "../report/conditions.ts";
 import { type FigureLine, figureLine, hasValues } from "../report/figure-cells.ts";
 import { formatNumber, formatPercent } from "../report/format.ts";
-import { hitRatios, runsOf, samplesOf } from "../report/summary.ts";
+import { hitRatios, meritsOf, runsOf, samplesOf } from "../report/summary.ts";
 import { pairedRatio, type Ratio, type Samples, verdictOf } from "../statistics/paired-ratio.ts";
 import { rank } from "../statistics/ranking.ts";
 import { gainText } from "./gain-text.ts";
@@ -68,7 +69,7 @@ function advise(report: Comparison, asked: Pick<Advice, "members" | "prefer">): 
   const withoutColdReads = lacking(listed.filter(({ needsDisk }) => needsDisk));
   const weights = weightsOf(measures, asked.prefer);
   const candidates = (unfinished.length + withoutColdReads.length === 0 ? clean : [])
-    .map((target) => ({ target, merits: meritsOf(report, target.name, { measures, weights }) }))
+    .map((target) => ({ target, merits: meritsOf(report, target.name, measures, weights) }))
     .filter(({ merits }) => merits.size > 0);
   const first = candidates.find(({ target }) => target.isReference) ?? candidates[0];
   const scores = new Map<string, Ratio>();
@@ -122,32 +123,6 @@ function gainOf(report: Comparison, engine: string, rows: readonly Measure[]): s
 
 function isSteady({ workload }: Pick<Measure, "workload">): boolean {
   return workload.includes("-steady");
-}
-
-/**
- * The weighted geometric mean of an engine's figures in each complete round, those inverted of which
- * less is better. Its unit means nothing; the ratio of two engines' merits does.
- */
-function meritsOf(
-  report: Comparison,
-  target: string,
-  { measures, weights }: { measures: readonly Measure[]; weights: readonly number[] },
-): Samples {
-  const all = measures.map((one) => samplesOf(runsOf(report, one.workload, target), one));
-  const rounds = [...(all[0]?.keys() ?? [])].filter((round) => all.every((one) => one.has(round)));
-  const merit = (round: number): number =>
-    measures.reduce((product, { isLessBetter = true }, i) => {
-      return product * all[i]!.get(round)! ** (isLessBetter ? -weights[i]! : weights[i]!);
-    }, 1);
-  return new Map(rounds.map((round) => [round, merit(round)]));
-}
-
-/** Whether a server failed, or gave a wrong response. Such an engine is never advised. */
-export function hasFaults({ failures, runs }: Comparison, name: string): boolean {
-  return (
-    failures.some(({ target }) => target === name) ||
-    runs.some(({ target, result }) => target === name && Object.keys(result.errors).length > 0)
-  );
 }
 
 function allRunsOf({ runs }: Comparison, name: string) {

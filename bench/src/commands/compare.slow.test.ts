@@ -90,6 +90,18 @@ it("sweeps over a list, with a new store for each point", async () => {
   expect(files.join()).not.toContain("NaN");
 });
 
+it("reads an engine's counters from the metrics, and warns of a store that fits its cache", async () => {
+  const { report, screen } = await compare(
+    "--engines=leveldb",
+    "--workloads=range-uncached",
+    PACED,
+  );
+  const [before, after] = report.runs[0]!.counters!.memory_bytes!;
+  expect(after).toBeGreaterThan(before);
+  expect(screen).toMatch(/^fill\n {2}leveldb: memory /m);
+  expect(screen).toContain("the store is too small for range-uncached");
+});
+
 it("runs a mix on contenders that differ in server flags", async () => {
   const { report, screen, files } = await compare(
     "--engines=lmdb,lmdb --cache-bytes 1 --auth-token=simple",

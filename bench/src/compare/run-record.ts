@@ -1,3 +1,4 @@
+import type { EngineCounters } from "@kvorum/backends";
 import type { LoadResult } from "../load/load-result.ts";
 import type { Ratio } from "../statistics/paired-ratio.ts";
 import type { Limit } from "./time/limit.ts";
@@ -37,6 +38,10 @@ export interface RunRecord extends Partial<Limit> {
   readonly store?: readonly StorePoint[] | undefined;
   /** Bytes of the keys and values that the run put, as a member has counted them. */
   readonly putBytes?: number | undefined;
+  /** The engine's own counters; in a cluster, those of the first member that got the load. */
+  readonly counters?: CounterChanges | undefined;
+  /** Bytes of the keys and values that the run reads from the engine, past the member's cache. */
+  readonly engineReadBytes?: number | undefined;
   /** CPU time of all generator processes. */
   readonly generatorCpuSeconds?: number;
   /** Cores that other processes kept busy meanwhile, on average; undefined where not known. */
@@ -49,6 +54,18 @@ export interface RunRecord extends Partial<Limit> {
   readonly storeBytes?: number;
   /** By how much the size in use grew during the run, for each member. */
   readonly storeGrowthBytes?: number;
+}
+
+export type CounterChanges = Readonly<Record<string, readonly [before: number, after: number]>>;
+
+/** A counter that is absent on one side, such as that of an empty level, counts as 0 there. */
+export function counterChanges(
+  before: EngineCounters,
+  after: EngineCounters,
+): CounterChanges | undefined {
+  const names = Object.keys({ ...after, ...before });
+  const changes = names.map((name) => [name, [before[name] ?? 0, after[name] ?? 0]]);
+  return names.length === 0 ? undefined : Object.fromEntries(changes);
 }
 
 /** Whether a run counted nothing. A server that stood still while disturbed has a rate of 0. */

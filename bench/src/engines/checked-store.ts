@@ -1,4 +1,11 @@
-import { type Engine, type FastBackend, type Op, packedOf, type ScanBatch } from "@kvorum/backends";
+import {
+  type Engine,
+  type EngineCounters,
+  type FastBackend,
+  type Op,
+  packedOf,
+  type ScanBatch,
+} from "@kvorum/backends";
 import { bigintToBytes, createPrng, equalBytes, type Prng, utf8 } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { BenchError } from "../bench-error.ts";
@@ -51,6 +58,7 @@ export class CheckedStore {
   #deletedCount = 0;
   /** What the engine reported last; undefined while the store is open. */
   #closedBytes: number | undefined;
+  #closedCounters: EngineCounters = {};
 
   static async open(options: CheckedStoreOptions): Promise<CheckedStore> {
     return new CheckedStore(options, await options.engine.open({ directory: options.directory }));
@@ -181,6 +189,16 @@ export class CheckedStore {
     return Math.max(reported, directoryBytes(this.#options.directory));
   }
 
+  /** The engine's own counters; their sums go on when the store is closed and opened again. */
+  counters(): EngineCounters {
+    if (this.#closedBytes !== undefined) return this.#closedCounters;
+    const sums = Object.entries(this.#backend.counters?.() ?? {}).map(([name, value]) => [
+      name,
+      name.endsWith("_total") ? value + (this.#closedCounters[name] ?? 0) : value,
+    ]);
+    return Object.fromEntries(sums);
+  }
+
   /** Returns a function that gives the bytes sent to the disk for each byte appended from now on. */
   meterWrites(): () => number | undefined {
     const [before, from] = [processUsage(process.pid), this.#revisions];
@@ -195,6 +213,7 @@ export class CheckedStore {
 
   /** It also waits for the removal of replaced files. Idempotent. */
   async close(): Promise<number> {
+    this.#closedCounters = this.counters();
     this.#closedBytes ??= this.#backend.stat().sizeBytes;
     const startMs = nodeClock.nowMs();
     await this.#backend.close();

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Engine } from "@kvorum/backends";
 import { nodeFileSystem } from "@kvorum/base/node";
+import { counterChanges } from "../compare/run-record.ts";
 import { CheckedStore, COMMIT_BYTES_MAX, COMMIT_RECORDS_MAX } from "./checked-store.ts";
 import type { EngineTask, StepContext, StepResult } from "./step.ts";
 import { ENGINE_STEPS } from "./steps.ts";
@@ -31,7 +32,9 @@ export async function measureEngine(
         context = undefined;
       }
       context ??= await newStore(engine, task);
-      return run(context);
+      const before = context.store.counters();
+      const result = await run(context);
+      return { ...result, counters: counterChanges(before, context.store.counters()) };
     });
   }
 }

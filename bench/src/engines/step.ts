@@ -31,6 +31,7 @@ export interface StepContext extends EngineTask {
 /** What one step measured: `count` of `unit` in `ms`. */
 export interface StepResult
   extends Partial<Pick<RunRecord, "storeBytes" | "writeAmplification" | "cpuSeconds">>,
+    Pick<RunRecord, "counters">,
     Partial<Pick<LoadResult, "figures" | "timeline">> {
   readonly unit: string;
   readonly count: number;

@@ -1,21 +1,33 @@
 import { request as requestHttp } from "node:http";
 import { request as requestHttps } from "node:https";
+import type { EngineCounters } from "@kvorum/backends";
 import { checkServerName, nodeClock } from "@kvorum/base/node";
 import { addressOf, contextOf, type TlsOptions } from "../wire/transport.ts";
 
 /** Looks up a sample by its name and labels, as the server writes them; undefined if it has none. */
 export type Metrics = (name: string) => number | undefined;
 
+export type MemberMetrics = Metrics & { readonly engineCounters: EngineCounters };
+
+const ENGINE_COUNTER = /^kvorum_engine_(?:counter_total|gauge)\{name="(.*)"\} (\S+)$/gm;
+
 /** Milliseconds after which a server that doesn't tell its metrics is taken to have none. */
 const METRICS_WITHIN_MS = 10_000;
 
 /** Fetches /metrics once. A server without that endpoint has no metrics. */
-export async function readMetrics(address: string, tls: TlsOptions | undefined): Promise<Metrics> {
+export async function readMetrics(
+  address: string,
+  tls: TlsOptions | undefined,
+): Promise<MemberMetrics> {
   const exposition = String(await httpGet(address, { path: "/metrics", tls }));
-  return (name) => {
+  const lookUp: Metrics = (name) => {
     const text = new RegExp(`^${RegExp.escape(name)} (\\S+)$`, "m").exec(exposition)?.[1];
     return text === undefined ? undefined : Number(text);
   };
+  const counters = exposition
+    .matchAll(ENGINE_COUNTER)
+    .map(([, name, text]) => [name, Number(text)]);
+  return Object.assign(lookUp, { engineCounters: Object.fromEntries(counters) });
 }
 
 /**

@@ -2,7 +2,7 @@ import { isEngineName } from "@kvorum/backends";
 import { isPart } from "../compare/run-parts.ts";
 import { type Comparison, isEmpty, type ReportedTarget } from "../compare/run-record.ts";
 import { median } from "../statistics/median.ts";
-import { formatList, shortName } from "./format.ts";
+import { formatBytes, formatList, shortName } from "./format.ts";
 
 /** "etcd 3.7.1"; an engine by its name alone. Undefined without a reference. */
 export function referenceName({ targets }: Pick<Comparison, "targets">): string | undefined {
@@ -71,11 +71,43 @@ export function faultsOf({ failures, runs }: Comparison): string[] {
   return [...failed, ...wrong, ...new Set(empty)];
 }
 
+/** Whether a server failed, or gave a wrong response. Such a server is never advised or ranked. */
+export function hasFaults({ failures, runs }: Comparison, name: string): boolean {
+  return (
+    failures.some(({ target }) => target === name) ||
+    runs.some(({ target, result }) => target === name && Object.keys(result.errors).length > 0)
+  );
+}
+
 /** What a reader must know before trusting the figures. */
 export function warningsOf(report: Comparison): string[] {
   const { variables = [] } = report;
   const set = variables.length === 0 ? "" : `The servers ran with ${variables.join(", ")}.`;
-  return [set, moduleNote(report), busyMachineNote(report)].filter((text) => text !== "");
+  const notes = [smallStoreNote(report), set, moduleNote(report), busyMachineNote(report)];
+  return notes.filter((text) => text !== "");
+}
+
+/** With less data than this multiple of a cache, it serves more than half of all uniform reads. */
+const DATA_PER_CACHE_MIN = 2;
+
+/** A warning if the reads that should measure an engine's files fit into its memory; "" if not. */
+function smallStoreNote({ runs }: Comparison): string {
+  const small = runs.flatMap(({ workload, target, engineReadBytes = Infinity, counters }) => {
+    const neededBytes = DATA_PER_CACHE_MIN * (counters?.cache_capacity_bytes?.[1] ?? 0);
+    return engineReadBytes < neededBytes
+      ? [{ workload, target, engineReadBytes, neededBytes }]
+      : [];
+  });
+  if (small.length === 0) return "";
+  const all = (name: "workload" | "target") =>
+    formatList([...new Set(small.map((run) => shortName(run[name])))]);
+  const most = (name: "engineReadBytes" | "neededBytes") =>
+    formatBytes(Math.max(...small.map((run) => run[name])));
+  return (
+    `Warning: the store is too small for ${all("workload")} to measure reads from files. Most or all ` +
+    `of its ${most("engineReadBytes")} fit into the own cache and write buffer of ${all("target")}. ` +
+    `Measure with more than ${most("neededBytes")} of keys and values.`
+  );
 }
 
 /** What the bench can't tell about engines that don't come with Kvorum; "" if there are none. */

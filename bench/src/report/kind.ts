@@ -1,11 +1,14 @@
 import type { Comparison } from "../compare/run-record.ts";
 import type { Figure } from "./figure-cells.ts";
 import type { Part } from "./html/parts.ts";
+import type { Criteria } from "./ranking.ts";
 
 /** How one kind of report is shown. Warnings and errors are added for every kind alike. */
 export interface Kind {
   /** The HTML report's title. */
   readonly title: string;
+  /** What the ranking at the top of the report goes by. Without it there is none. */
+  criteria?(report: Comparison): Criteria;
   /** Paragraphs for a terminal. @param width characters of a line, where that is known */
   screen(report: Comparison, width: number | undefined): string[];
   /**

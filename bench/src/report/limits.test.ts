@@ -26,13 +26,20 @@ it.each(["compare", "replay", "advise"] as const)("%s names the limit of most ro
   expect(renderText(REPORTS[kind], undefined)).not.toContain("limited by");
 });
 
-it("explains the limits that a table has beside that table, in every format", () => {
+it("explains the limits that a table has, in every format", () => {
   const report = withLimits(REPORTS.compare);
   const meaning = "means that the engine";
   expect(renderText(report, undefined)).toContain(`Under "limited by", "engine" ${meaning}`);
   expect(renderFullMarkdown(report)).toContain(meaning);
   expect(renderHtml(report).replace(/<details>.*?<\/details>/gs, "")).toContain(meaning);
   expect(renderText(report, undefined)).not.toContain('"generator" means');
+});
+
+it("explains the limits once on the page, and after the results in the terminal", () => {
+  const report = withLimits(REPORTS.compare);
+  expect(renderHtml(report).split("Percentages are shares")).toHaveLength(2);
+  const text = renderText(report, undefined);
+  expect(text.indexOf("limited by")).toBeGreaterThan(text.indexOf("Ratios are to"));
 });
 
 it("gives no figure for disk/put if a round's store did not grow", () => {

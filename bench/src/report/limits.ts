@@ -72,7 +72,7 @@ export function limitsOnScreen(report: Comparison, width: number | undefined): s
   const table = tableLines([["", ...headsOf(COLUMNS)], ...rows], width);
   const all = report.workloads.flatMap(({ name }) => summariesOf(report, name));
   const legends = [limitsLegend(all), SHARES_LEGEND].map((text) => wrap(text, { width }));
-  return [[...table, ...legends, ""].join("\n")];
+  return [["", "What limited each run:", ...table, ...legends].join("\n")];
 }
 
 /** For the page: the terminal's lines, and further figures. Empty if no run has a limit. */

@@ -2,6 +2,7 @@ import type { Comparison } from "../compare/run-record.ts";
 import type { Ratio } from "../statistics/paired-ratio.ts";
 import { baselineTable } from "./baseline.ts";
 import { faultsOf, provenance, warningsOf } from "./conditions.ts";
+import { countersOnScreen } from "./counters.ts";
 import { escapeHtml, formatBrief, formatRatio } from "./format.ts";
 import { plainTable } from "./html/figure-table.ts";
 import { conditions, faults, introduction } from "./html/introduction.ts";
@@ -12,11 +13,12 @@ import { joinReports } from "./join-reports.ts";
 import { kindOf } from "./kinds.ts";
 import { limitsOnScreen } from "./limits.ts";
 import { faultText, markdownRows } from "./markdown.ts";
+import { rankingAsHtml, rankingOf, rankingOnScreen } from "./ranking.ts";
 import { tableLines, wrap } from "./terminal.ts";
 
 /**
- * A report for a terminal: what limited its runs, its table, what follows from that, and then
- * everything that went wrong.
+ * A report for a terminal: the conclusion with its warnings, the tables, what explains them, and
+ * then everything that went wrong.
  * @param width characters of a line, where that is known
  */
 export function renderText(report: Comparison, width: number | undefined): string {
@@ -25,10 +27,15 @@ export function renderText(report: Comparison, width: number | undefined): strin
   const since = changes
     ? [`\n${wrap(changes.text, { width })}`, ...tableLines(changes.rows, width)]
     : [];
-  const tables = [...limitsOnScreen(report, width), ...kindOf(report).screen(report, width)];
-  return [...tables, ...since, ...warnings, ...faultsOf(report)]
-    .filter((text) => text !== "")
-    .join("\n");
+  const { criteria, screen } = kindOf(report);
+  const ranking = criteria && rankingOf(report, criteria(report));
+  const tables = [...screen(report, width), ...since];
+  const results =
+    ranking === undefined
+      ? [...tables, ...warnings]
+      : [rankingOnScreen(ranking, width), ...warnings.map((text) => `${text}\n`), ...tables];
+  const reasons = [...limitsOnScreen(report, width), ...countersOnScreen(report, width)];
+  return [...results, ...reasons, ...faultsOf(report)].filter((text) => text !== "").join("\n");
 }
 
 function screenRatio(ratio: Ratio): string {
@@ -58,7 +65,8 @@ export function renderFullMarkdown(report: Comparison): string {
 
 /** A report as one HTML document that needs no other file: its style and plots are inline. */
 export function renderHtml(report: Comparison): string {
-  const { title, html, method } = kindOf(report);
+  const { title, html, method, criteria } = kindOf(report);
+  const ranking = criteria && rankingOf(report, criteria(report));
   const parts = [...sinceBaseline(report), ...html(report), conditions(report)];
   const links = parts.map(
     ({ heading }) => `<a href="#${anchorOf(heading)}">${escapeHtml(heading)}</a>`,
@@ -70,7 +78,8 @@ export function renderHtml(report: Comparison): string {
     `<!doctype html><html lang="en"><head><meta charset="utf-8">`,
     `<meta name="viewport" content="width=device-width, initial-scale=1">`,
     `<title>${title}</title><style>${STYLE}</style></head><body>`,
-    `<header><h1>${title}</h1>${introduction(report, method)}</header>`,
+    `<header><h1>${title}</h1>${ranking ? rankingAsHtml(report, ranking) : ""}`,
+    `${introduction(report, method)}</header>`,
     faults(report),
     `<nav>${links.join("")}</nav><main>`,
     ...bodies,

@@ -225,7 +225,18 @@ describe("the report", () => {
 
   it("draws a sweep as curves", () => {
     expect(renderHtml(GROWING)).toContain("Sweep over --keys");
-    expect(renderHtml(GROWING).match(/<circle/g)).toHaveLength(3 * 2 * 2);
+    expect(renderHtml(GROWING).match(/<circle/g)).toHaveLength(4 * 2 * 2);
+  });
+
+  it("draws what a sweep costs on the disk, with an interval at each point", () => {
+    const { runs } = REPORTS.growth;
+    const rounds = [0, 1].flatMap((round) => runs.map((run) => ({ ...run, round })));
+    const html = renderHtml({ ...REPORTS.growth, runs: rounds });
+    for (const caption of ["put: size on disk", "put: bytes written per byte put"]) {
+      const plot = html.split(`${caption}</figcaption>`)[1]!.split("</svg>")[0]!;
+      expect(plot.match(/class="whisker"/g)).toHaveLength(2 * 2);
+    }
+    expect(renderHtml(REPORTS.growth)).not.toContain('class="whisker"');
   });
 
   it("writes the README's table, with what the reference is better at and with errors", () => {

@@ -83,6 +83,26 @@ export function medianOf(runs: readonly RunRecord[], quantity: Quantity): number
   return median([...samplesOf(runs, quantity).values()]);
 }
 
+/**
+ * The weighted geometric mean of a server's figures in each complete round, those inverted of which
+ * less is better. Its unit means nothing; the ratio of two servers' merits does.
+ * @param weights default: equal ones
+ */
+export function meritsOf(
+  report: Comparison,
+  target: string,
+  figures: readonly (Quantity & { readonly workload: string })[],
+  weights: readonly number[] = figures.map(() => 1 / figures.length),
+): Samples {
+  const all = figures.map((one) => samplesOf(runsOf(report, one.workload, target), one));
+  const rounds = [...(all[0]?.keys() ?? [])].filter((round) => all.every((one) => one.has(round)));
+  const merit = (round: number): number =>
+    figures.reduce((product, { isLessBetter = true }, i) => {
+      return product * all[i]!.get(round)! ** (isLessBetter ? -weights[i]! : weights[i]!);
+    }, 1);
+  return new Map(rounds.map((round) => [round, merit(round)]));
+}
+
 /** A column of a table whose rows are summaries. */
 export type Column = readonly [head: string, cell: (summary: Summary) => string];
 

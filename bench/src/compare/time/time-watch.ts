@@ -1,8 +1,8 @@
 import type { LoadOptions } from "../../load/load-options.ts";
 import type { LoadResult } from "../../load/load-result.ts";
-import { type Metrics, readMetrics } from "../../load/server-metrics.ts";
+import { type MemberMetrics, readMetrics } from "../../load/server-metrics.ts";
 import type { Workload } from "../../workloads/workload.ts";
-import type { RunRecord } from "../run-record.ts";
+import { counterChanges, type RunRecord } from "../run-record.ts";
 import { threadTime, timeBetween } from "../usage/process-usage.ts";
 import { Sampler } from "../usage/sampler.ts";
 import { TurnMeter } from "../usage/turn-meter.ts";
@@ -34,7 +34,7 @@ export class TimeWatch {
   /** It starts after the first reading of the metrics, which is not the run's. */
   readonly meter = new TurnMeter();
   readonly #options: WatchOptions;
-  readonly #before: readonly Metrics[];
+  readonly #before: readonly MemberMetrics[];
   readonly #sampler: Sampler<ReturnType<typeof storeReading>> | undefined;
   #start;
   #end;
@@ -43,7 +43,7 @@ export class TimeWatch {
     return new TimeWatch(options, await metricsOf(options));
   }
 
-  private constructor(options: WatchOptions, before: readonly Metrics[]) {
+  private constructor(options: WatchOptions, before: readonly MemberMetrics[]) {
     const { members, load } = options;
     this.#options = options;
     this.#before = before;
@@ -105,6 +105,10 @@ export class TimeWatch {
       ...limitOf(timeSpent),
       timeSpent,
       putBytes: growth(spans[0]!, "etcd_debugging_mvcc_total_put_size_in_bytes") || undefined,
+      counters: counterChanges(this.#before[0]!.engineCounters, all[0]!.engineCounters),
+      engineReadBytes: workload.isUncached
+        ? load.keyCount * (load.keyBytes + load.valueBytes)
+        : undefined,
       store: this.#sampler && storePoints(this.#sampler.stop(), warmupMs),
     };
   }
@@ -116,6 +120,6 @@ export class TimeWatch {
   }
 }
 
-function metricsOf({ members, load }: WatchOptions): Promise<Metrics[]> {
+function metricsOf({ members, load }: WatchOptions): Promise<MemberMetrics[]> {
   return Promise.all(members.map(({ endpoint }) => readMetrics(endpoint, load.tls)));
 }

@@ -16,7 +16,9 @@ export function introduction(comparison: Comparison, method: Partial<Method> = {
   const names = targets.map(nameWithVersion);
   const when = `${startedAt.slice(0, 10)} ${startedAt.slice(11, 16)} UTC`;
   const rounds = roundsRun(comparison);
-  const whiskers = hasWhiskers ? "; whiskers show the slowest and the fastest" : "";
+  const whiskers = hasWhiskers
+    ? "; the whiskers of a workload show the slowest and the fastest"
+    : "";
   const medians =
     rounds > 1
       ? `Figures are medians of ${rounds} interleaved rounds${whiskers}. A ratio to the reference ` +

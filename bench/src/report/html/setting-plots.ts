@@ -1,9 +1,10 @@
 import type { Comparison, ReportedTarget } from "../../compare/run-record.ts";
 import type { Figure } from "../figure-cells.ts";
-import { medianOf, runsOf } from "../summary.ts";
-import { linearAxis, pointAxis } from "./axis.ts";
+import { formatBytes } from "../format.ts";
+import { runsOf } from "../summary.ts";
+import { bytesAxis, linearAxis, pointAxis } from "./axis.ts";
 import type { Part } from "./parts.ts";
-import { figure, legend, lineOf } from "./series.ts";
+import { figure, heightsOf, legend, lineOf, sweptLine, WHISKERS_NOTE } from "./series.ts";
 import { type Line, svgPlot } from "./svg-plot.ts";
 
 /**
@@ -26,23 +27,25 @@ export function settingPlots(report: Comparison, figures: readonly Figure[]): Pa
     const plots = figures.map((measure) => {
       const lines = curves
         .map((curve): Line => {
-          const points = values.flatMap((value, i) => {
+          const places = values.map((value, i) => {
             const { name = "" } =
               shown.find(
                 (one) => curveOf(one) === curve && (one.point?.value ?? value) === value,
               ) ?? {};
-            const height = medianOf(runsOf(report, measure.workload, name), measure);
-            return Number.isFinite(height) ? [[i, height] as const] : [];
+            return [i, runsOf(report, measure.workload, name)] as const;
           });
-          return lineOf({ ...report, targets }, curve, points);
+          return sweptLine(lineOf({ ...report, targets }, curve, []), places, measure);
         })
         .filter(({ points }) => points.length > 0);
       if (lines.length === 0) return "";
-      const most = Math.max(...lines.flatMap(({ points }) => points.map(([, height]) => height)));
-      const y = linearAxis(most, "", measure.format);
+      const heights = heightsOf(lines);
+      const y =
+        measure.format === formatBytes
+          ? bytesAxis(heights, "")
+          : linearAxis(Math.max(...heights), "", measure.format);
       return figure(measure.label, svgPlot({ lines, x, y, hasDots: true }));
     });
-    const content = `${legend({ ...report, targets }, curves)}<div class="plots">${plots.join("")}</div>`;
+    const content = `${WHISKERS_NOTE}${legend({ ...report, targets }, curves)}<div class="plots">${plots.join("")}</div>`;
     return { heading: `Sweep over ${axis}`, content };
   });
 }

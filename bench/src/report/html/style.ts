@@ -51,9 +51,10 @@ td.ahead { box-shadow: inset 0 0 0 2px var(--c); } td.best small, td.bad small {
 .faults ul { margin: .3rem 0; padding-left: 1.2rem; }
 section { border: 1px solid var(--rule); border-radius: 8px; padding: 1rem; margin: 1rem 0; }
 .bars { display: grid; gap: .35rem; }
-.bar { display: grid; grid-template-columns: 12rem 1fr 22rem; gap: .7rem; align-items: center;
+.bar { display: grid; grid-template-columns: 14rem 1fr 22rem; gap: .7rem; align-items: center;
   font-size: .9rem; font-variant-numeric: tabular-nums; }
 .track { position: relative; height: 1.05rem; background: var(--card); border-radius: 3px; }
+td.chart { width: 40%; min-width: 6rem; }
 .track b { display: block; height: 100%; background: var(--s); border-radius: 3px; }
 .track u { position: absolute; top: 50%; height: 0; border-top: 1.5px solid var(--ink); }
 .track u::before, .track u::after { content: ""; position: absolute; top: -.32rem; height: .55rem;
@@ -66,6 +67,7 @@ figure { margin: 0; } figcaption { font-size: .88rem; font-weight: 600; margin-b
 svg { display: block; width: 100%; height: auto; max-width: 520px; }
 svg text { font-size: 12px; fill: var(--ink); } svg text.title { fill: var(--dim); }
 .grid { stroke: var(--rule); fill: none; } .line { fill: none; stroke: var(--s); stroke-width: 2; }
+.whisker { fill: none; stroke: var(--s); stroke-width: 1.2; opacity: .7; }
 circle { fill: var(--s); } .band { fill: var(--band); }
 .mark { stroke: var(--ink); stroke-dasharray: 3 3; fill: none; opacity: .7; }
 .reference { --s: var(--ref); } .reference .line { stroke-dasharray: 6 3; }

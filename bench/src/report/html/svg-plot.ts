@@ -7,6 +7,8 @@ export interface Line {
   readonly label: string;
   /** In the order of `x`. */
   readonly points: readonly (readonly [x: number, y: number])[];
+  /** Upright intervals at some of the points. */
+  readonly whiskers?: readonly (readonly [x: number, low: number, high: number])[];
 }
 
 export interface Plot {
@@ -53,12 +55,16 @@ export function svgPlot(plot: Plot): string {
   );
   const mark =
     plot.mark === undefined ? [] : [`<path class="mark" d="M${px(plot.mark)} ${TOP}V${bottom}"/>`];
-  const paths = plot.lines.map(({ series, label, points }) => {
+  const paths = plot.lines.map(({ series, label, points, whiskers = [] }) => {
     const path = points.map(([a, b], i) => `${i === 0 ? "M" : "L"}${px(a)} ${py(b)}`).join("");
     const dots = points.map(([a, b]) => `<circle cx="${px(a)}" cy="${py(b)}" r="3.5"/>`);
     // A line through one point can't be seen.
     const hasDots = plot.hasDots || points.length === 1;
-    const drawn = `<path class="line" d="${path}"/>${hasDots ? dots.join("") : ""}`;
+    const intervals = whiskers.map(
+      ([a, low, high]) =>
+        `<path class="whisker" d="M${px(a) - 4} ${py(low)}h8m-4 0V${py(high)}m-4 0h8"/>`,
+    );
+    const drawn = `${intervals.join("")}<path class="line" d="${path}"/>${hasDots ? dots.join("") : ""}`;
     return `<g class="${series}"><title>${escapeHtml(label)}</title>${drawn}</g>`;
   });
   const titles = [

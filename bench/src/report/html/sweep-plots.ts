@@ -1,25 +1,33 @@
 import { type Comparison, type CurvePosition, isFill } from "../../compare/run-record.ts";
 import { formatLatency, formatWhole } from "../format.ts";
-import { CPU, P99, type Quantity, RATE, RSS, STORE } from "../quantities.ts";
-import { medianOf, runsOf } from "../summary.ts";
+import { CPU, GROWTH, P99, type Quantity, RATE, RSS, STORE, WRITTEN } from "../quantities.ts";
+import { runsOf } from "../summary.ts";
 import { type Axis, bytesAxis, latencyAxis, linearAxis, pointAxis } from "./axis.ts";
 import type { Part } from "./parts.ts";
-import { figure, legend, lineOf } from "./series.ts";
+import { figure, heightsOf, legend, lineOf, sweptLine, WHISKERS_NOTE } from "./series.ts";
 import { svgPlot } from "./svg-plot.ts";
 import { compact } from "./words.ts";
 
 type Upright = (heights: readonly number[], unit: string) => Axis;
 type Measure = readonly [title: string, Quantity, Upright];
 
+/** A faster server takes more puts in a run, so only the figures per byte put compare its disk. */
+export const DISK_PLOTS: readonly Measure[] = [
+  ["size on disk", STORE, (all) => bytesAxis(all, "the store, without the WAL")],
+  ["growth per byte put", GROWTH, (all) => linearAxis(Math.max(...all), "bytes", compact)],
+  ["bytes written per byte put", WRITTEN, (all) => linearAxis(Math.max(...all), "bytes", compact)],
+];
+
 const OF_LOAD: readonly Measure[] = [
   ["rate", RATE, (all, unit) => linearAxis(Math.max(...all), `${unit}/s`, compact)],
   ["p99", P99, (all) => latencyAxis(all)],
   ["server CPU each", CPU, (all) => linearAxis(Math.max(...all), "CPU time", formatLatency)],
+  ...DISK_PLOTS,
 ];
 
 const OF_FILL: readonly Measure[] = [
   ["memory after it", RSS, (all) => bytesAxis(all, "resident memory")],
-  ["store after it", STORE, (all) => bytesAxis(all, "bytes on disk")],
+  ...DISK_PLOTS,
 ];
 
 /** A part for the flag that was swept, with a row of plots for each workload; none without a sweep. */
@@ -34,7 +42,10 @@ export function sweepPlots(report: Comparison): Part[] {
         (isFill(curve) ? OF_FILL : OF_LOAD).map((one) => plot(report, { axis, curve }, one)),
       );
     const plots = rows.map((row) => `<div class="plots">${row.join("")}</div>`);
-    return { heading: `Sweep over --${axis}`, content: legend(report, names) + plots.join("") };
+    return {
+      heading: `Sweep over --${axis}`,
+      content: WHISKERS_NOTE + legend(report, names) + plots.join(""),
+    };
   });
 }
 
@@ -50,10 +61,9 @@ function plot(
   // Names and ranges stand at even distances.
   const places = values.map((value, i) => (typeof value === "number" ? value : i));
   const lines = report.targets.flatMap(({ name: target }) => {
-    const points = rows
-      .map(({ name }, i) => [places[i]!, medianOf(runsOf(report, name, target), quantity)] as const)
-      .filter(([, height]) => Number.isFinite(height));
-    return points.length === 0 ? [] : [lineOf(report, target, points)];
+    const runs = rows.map(({ name }, i) => [places[i]!, runsOf(report, name, target)] as const);
+    const line = sweptLine(lineOf(report, target, []), runs, quantity);
+    return line.points.length === 0 ? [] : [line];
   });
   if (lines.length === 0) return "";
   const x = pointAxis(places, `--${axis}`, (place) =>
@@ -62,9 +72,8 @@ function plot(
   const { unit } = report.runs.find((run) =>
     rows.some(({ name }) => name === run.workload),
   )!.result;
-  const heights = lines.flatMap(({ points }) => points.map(([, height]) => height));
   return figure(
     `${curve}: ${title}`,
-    svgPlot({ lines, x, y: upright(heights, unit), hasDots: true }),
+    svgPlot({ lines, x, y: upright(heightsOf(lines), unit), hasDots: true }),
   );
 }

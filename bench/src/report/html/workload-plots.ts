@@ -5,7 +5,7 @@ import type { TimelinePoint } from "../../load/tally.ts";
 import { escapeHtml, formatList } from "../format.ts";
 import type { Summary } from "../summary.ts";
 import { type Axis, bytesAxis, latencyAxis, linearAxis, logAxis, secondsAxis } from "./axis.ts";
-import { figure, lineOf } from "./series.ts";
+import { figure, heightsOf, lineOf } from "./series.ts";
 import { type Line, svgPlot } from "./svg-plot.ts";
 import { compact } from "./words.ts";
 
@@ -214,10 +214,6 @@ function over(timeline: readonly TimelinePoint[], of: typeof rateAt): Line["poin
     points.push([part[0]!.atMs / 1000, of(part)]);
   }
   return points;
-}
-
-function heightsOf(lines: readonly Line[]): number[] {
-  return lines.flatMap(({ points }) => points.map(([, y]) => y));
 }
 
 function timeAxisOf(lines: readonly Line[]): Axis {

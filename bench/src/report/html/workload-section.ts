@@ -1,4 +1,5 @@
 import { type Comparison, type ReportedWorkload, STEADY } from "../../compare/run-record.ts";
+import { counterDetails } from "../counters.ts";
 import { escapeHtml, formatFinding, formatRate } from "../format.ts";
 import { limitsLegend, limitsTables, SHARES_LEGEND } from "../limits.ts";
 import * as q from "../quantities.ts";
@@ -6,16 +7,21 @@ import { type Summary, shown, summariesOf } from "../summary.ts";
 import { allFigures } from "../table.ts";
 import { plainTable } from "./figure-table.ts";
 import { familiesOf, type Part } from "./parts.ts";
-import { legend, seriesOf } from "./series.ts";
+import { legend, seriesOf, track } from "./series.ts";
 import { anchorOf } from "./words.ts";
 import { CURVE_SAMPLES_MIN, workloadPlots } from "./workload-plots.ts";
 
-/** A part for each family of workloads. */
+const LEGEND_HEADING = "What limited a run";
+
+/** A part for each family of workloads, and one with the legend of their tables of limits. */
 export function workloadSections(report: Comparison): Part[] {
-  return familiesOf(report).map(({ heading, workloads }) => ({
+  const parts = familiesOf(report).map(({ heading, workloads }) => ({
     heading,
     content: workloads.map((workload) => workloadSection(report, workload)).join(""),
   }));
+  const meanings = limitsLegend(report.workloads.flatMap(({ name }) => summariesOf(report, name)));
+  const content = `<p>${escapeHtml(meanings)}</p><p>${escapeHtml(SHARES_LEGEND)}</p>`;
+  return meanings === "" ? parts : [...parts, { heading: LEGEND_HEADING, content }];
 }
 
 /** One workload: bars of rates, plots, and every figure in a table that can be opened. */
@@ -44,7 +50,7 @@ function workloadSection(comparison: Comparison, workload: ReportedWorkload): st
   const plots = workloadPlots(comparison, summaries, { isSteady: workload.family === STEADY });
   const names = summaries.map(({ target }) => target);
   const drawn = plots === "" ? "" : `${plots}${legend(comparison, names)}`;
-  return `${open}${rates}${limits(summaries)}${drawn}${details(summaries)}</section>`;
+  return `${open}${rates}${limits(summaries)}${drawn}${counterDetails(summaries)}${details(summaries)}</section>`;
 }
 
 function isReference({ targets }: Comparison, { target }: Summary): boolean {
@@ -60,7 +66,7 @@ function barText(summary: Summary): string {
 function limits(summaries: readonly Summary[]): string {
   const [lines, further] = limitsTables(summaries).map((rows) => plainTable(rows));
   if (lines === undefined) return "";
-  const legend = `<p class="dim">${escapeHtml(`${limitsLegend(summaries)} ${SHARES_LEGEND}`)}</p>`;
+  const legend = `<p class="dim"><a href="#${anchorOf(LEGEND_HEADING)}">How to read this table</a></p>`;
   return `${lines}${legend}<details><summary>Where the time went</summary>${further}</details>`;
 }
 
@@ -86,14 +92,9 @@ interface Bar {
 /** Horizontal bars from zero, one under the other. */
 function bars(all: readonly Bar[]): string {
   const most = Math.max(...all.map((bar) => Math.max(bar.value, bar.high)), Number.MIN_VALUE);
-  const percent = (value: number): string => `${Math.round((value / most) * 1000) / 10}%`;
   const rows = all.map((bar) => {
-    const from = percent(bar.low);
-    const width = percent(bar.high - bar.low);
-    const whisker = bar.high > bar.low ? `<u style="left:${from};width:${width}"></u>` : "";
-    const track = `<div class="track"><b style="width:${percent(bar.value)}"></b>${whisker}</div>`;
     const figures = `<strong>${escapeHtml(bar.text)}</strong> ${escapeHtml(bar.ratio)}`;
-    return `<div class="bar ${bar.series}"><span>${escapeHtml(bar.label)}</span>${track}<span>${figures}</span></div>`;
+    return `<div class="bar ${bar.series}"><span>${escapeHtml(bar.label)}</span>${track(bar, most)}<span>${figures}</span></div>`;
   });
   return `<div class="bars">${rows.join("")}</div>`;
 }

@@ -32,8 +32,8 @@ function screenOf(advice: Advice, width: number | undefined): string {
   return [
     wrap(adviceHeading(advice), { width }),
     "",
-    ...(lines.length === 0 ? [] : [figureScreen(comparison, lines, { width, scores }), ""]),
     ...paragraphsOnScreen(adviceText(advice), width),
+    ...(lines.length === 0 ? [] : ["", figureScreen(comparison, lines, { width, scores })]),
   ].join("\n");
 }
 

@@ -1,4 +1,4 @@
-import type { Comparison } from "../../compare/run-record.ts";
+import { type Comparison, isFill } from "../../compare/run-record.ts";
 import { isOpenLoop, provenance, ratioNote, referenceName, roundsRun } from "../conditions.ts";
 import { engineSummary } from "../engine-summary.ts";
 import { type Figure, type FigureRow, figureLine, figuresOf, hasValues } from "../figure-cells.ts";
@@ -7,11 +7,21 @@ import { heatMaps, heatTables, sweptFigures } from "../heat-maps.ts";
 import { glance } from "../html/glance.ts";
 import { heatMapParts } from "../html/heat-map.ts";
 import { settingPlots } from "../html/setting-plots.ts";
-import { sweepPlots } from "../html/sweep-plots.ts";
+import { DISK_PLOTS, sweepPlots } from "../html/sweep-plots.ts";
 import { workloadSections } from "../html/workload-section.ts";
 import type { Kind } from "../kind.ts";
 import { behindText, markdownTable, roundsText } from "../markdown.ts";
-import { CPU, P50, P99, RATE as PER_SECOND, BARE_RATE as RATE, RSS } from "../quantities.ts";
+import {
+  CPU,
+  P50,
+  P99,
+  RATE as PER_SECOND,
+  type Quantity,
+  BARE_RATE as RATE,
+  RSS,
+  STORE,
+  WRITTEN,
+} from "../quantities.ts";
 import { hitRatios } from "../summary.ts";
 import { fullTable, renderTable } from "../table.ts";
 import { wrap } from "../terminal.ts";
@@ -19,10 +29,29 @@ import { wrap } from "../terminal.ts";
 /** The report of `compare`. The manual gets only the rows that are listed below. */
 export const COMPARE: Kind = {
   title: "Kvorum: engines side by side",
+  criteria(report) {
+    const each = (rows: typeof report.workloads, quantity: Quantity): Figure[] =>
+      figuresOf(rows.map(({ name }) => [name, name, quantity]));
+    const loads = report.workloads.filter(({ name }) => !isFill(name));
+    // Only after the fill do all stores hold the same data.
+    const fills = report.workloads.filter(({ name }) => isFill(name));
+    return {
+      // In an open loop every server gets the same rate.
+      name: isOpenLoop(report) ? "the inverse of the p99" : "rate",
+      speed: each(loads, isOpenLoop(report) ? P99 : RATE),
+      costs: {
+        "CPU time": each(loads, CPU),
+        disk: each(fills, STORE),
+        "bytes written": each(report.workloads, WRITTEN),
+      },
+    };
+  },
   screen: (report, width) => [
+    engineSummary(report, width)
+      .map((text) => `${text}\n`)
+      .join(""),
     renderTable(report, width),
     wrap(ratioNote(report), { width }),
-    ...engineSummary(report, width),
     ...heatTables(
       heatMaps(report, sweptFigures(report, isOpenLoop(report) ? { p99: P99 } : { rate: RATE })),
       width,
@@ -47,17 +76,26 @@ export const COMPARE: Kind = {
       );
   },
   html(report) {
-    const figures = report.workloads.flatMap(({ name }) =>
+    const fillLast = report.workloads.toSorted(
+      (a, b) => Number(isFill(a.name)) - Number(isFill(b.name)),
+    );
+    const figures = fillLast.flatMap(({ name }) =>
       figuresOf([
         [name, `${name}: rate`, PER_SECOND],
         [name, `${name}: p99`, P99],
         [name, `${name}: server CPU each`, CPU],
+        ...DISK_PLOTS.map(([label, quantity]): FigureRow => [name, `${name}: ${label}`, quantity]),
       ]),
     );
     const sweeps = [...sweepPlots(report), ...settingPlots(report, figures)];
     const maps = heatMaps(
       report,
-      sweptFigures(report, { rate: PER_SECOND, p99: P99, "server CPU each": CPU }),
+      sweptFigures(report, {
+        rate: PER_SECOND,
+        p99: P99,
+        "server CPU each": CPU,
+        ...Object.fromEntries(DISK_PLOTS),
+      }),
     );
     return [...heatMapParts(maps), ...sweeps, glance(report), ...workloadSections(report)];
   },

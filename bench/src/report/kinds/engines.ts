@@ -1,5 +1,6 @@
 import type { Comparison } from "../../compare/run-record.ts";
 import { provenance, ratioNote } from "../conditions.ts";
+import { counterParts } from "../counters.ts";
 import { figureLine, hasValues } from "../figure-cells.ts";
 import { type DetailedLine, figureScreen, withDetails } from "../figure-screen.ts";
 import { escapeHtml, formatNumber, formatWhole } from "../format.ts";
@@ -25,6 +26,14 @@ export const ENGINES: Kind = {
     order: "one engine ran after the other",
     hasWhiskers: false,
   },
+  criteria: () => ({
+    name: "rate",
+    speed: FIGURES.filter(({ of }) => of === q.RATE.of),
+    costs: {
+      disk: FIGURES.filter(({ of }) => of === q.STORE.of),
+      "bytes written": FIGURES.filter(({ of }) => of === q.WRITTEN.of),
+    },
+  }),
   screen: (report, width) => [
     `${wrap(heading(report), { width })}\n\n${figureScreen(report, linesOf(report), { width })}`,
     ...heatTables(
@@ -47,6 +56,7 @@ export const ENGINES: Kind = {
       ...heatMapParts(heatMaps(report, FIGURES)),
       ...settingPlots(report, FIGURES),
       ...steadyState(report),
+      ...counterParts(report),
     ];
   },
 };

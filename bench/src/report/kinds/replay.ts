@@ -1,8 +1,7 @@
-import { hasFaults } from "../../advise/advice.ts";
 import { gainText } from "../../advise/gain-text.ts";
 import { type Comparison, isEtcd } from "../../compare/run-record.ts";
 import { replayNotes } from "../../replay/replay-notes.ts";
-import { provenance, ratioNote } from "../conditions.ts";
+import { hasFaults, provenance, ratioNote } from "../conditions.ts";
 import { figureLine, figuresOf, hasValues } from "../figure-cells.ts";
 import { figureScreen, withDetails } from "../figure-screen.ts";
 import { formatNumber, formatWhole } from "../format.ts";
@@ -22,6 +21,15 @@ import { wrap } from "../terminal.ts";
 /** The report of `replay`. */
 export const REPLAY: Kind = {
   title: "Kvorum: a history replayed",
+  criteria: () => ({
+    name: "write rate",
+    speed: figuresOf([["replay", "the replay at full speed", q.RATE]]),
+    costs: {
+      "CPU time": figuresOf([["replay", "", q.CPU]]),
+      memory: figuresOf([["replay", "", q.PEAK_MEMORY]]),
+      disk: figuresOf([["replay", "", q.STORE]]),
+    },
+  }),
   screen: (report, width) => [
     `${wrap(`${heading(report)}.`, { width })}\n`,
     `${figureScreen(report, linesOf(report), { width })}\n`,

@@ -16,7 +16,7 @@ export const KV_WORKLOADS = workloadsOf([
   ["range", "cached read of one key, linearizable", { range: 1 }],
   [
     "range-uncached",
-    "engine read of one key, linearizable: the cache is off",
+    "engine read of one key, linearizable: the member's cache is off",
     { range: 1 },
     UNCACHED,
   ],
