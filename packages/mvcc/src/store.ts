@@ -26,7 +26,7 @@ import { LargeReads } from "./read/large-reads.ts";
 import { prefetchKeys } from "./read/prefetch.ts";
 import { rangeInChunks } from "./read/range.ts";
 import { type RangeChunk, rangeChunks } from "./read/range-stream.ts";
-import { type LatestRecord, readLatest } from "./read/read-latest.ts";
+import { type LatestRecord, readLatest, sizeOfLatest } from "./read/read-latest.ts";
 import { RecordList } from "./read/record-list.ts";
 import { RemainingKeyCounts } from "./read/remaining-key-counts.ts";
 import { type RangeReader, readAtOnce, readInTimeSlices } from "./read/time-slices.ts";
@@ -201,6 +201,11 @@ export class Store implements WatchSource {
     into: LatestRecord,
   ): boolean {
     return readLatest(this.#state, key, into);
+  }
+
+  /** About the size of the record that `readLatest` would find; 0 if the key does not exist. */
+  sizeOfLatest(key: Parameters<typeof sizeOfLatest>[1]): number {
+    return sizeOfLatest(this.#state, key);
   }
 
   /**

@@ -54,6 +54,15 @@ export function readLatest(
   return true;
 }
 
+/** About the size of the record that `readLatest` would find, or 0. It reads no record. */
+export function sizeOfLatest(state: StoreState, key: Parameters<typeof readLatest>[1]): number {
+  const { latest } = state.reader;
+  const { bytes, start, end } = key;
+  if (latest.find(bytes, start, end)) return latest.end - latest.start;
+  const isFound = findNewest(state, bytes.subarray(start, end), found);
+  return isFound ? state.records.sizes.of(found.main, found.sub) : 0;
+}
+
 /** The newest revision of a key that exists. One that was put lately needs no search of the index. */
 export function findNewest(
   { index, reader, currentRevision }: StoreState,

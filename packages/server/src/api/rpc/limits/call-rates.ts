@@ -5,6 +5,7 @@ import {
   decodePutRequest,
   decodeRangeRequest,
   decodeTxnRequest,
+  PLAIN_RANGE_KEY_START,
   plainPutBytes,
   plainRangeKeyEnd,
 } from "@kvorum/api";
@@ -77,8 +78,6 @@ export interface CallRatesOptions {
   };
   readonly opened: Pick<OpenedStore, "store" | "auth" | "lessor">;
   readonly reads: Pick<ReadIndexQueue, "wait">;
-  /** --max-request-bytes, which no record exceeds by much. */
-  readonly requestBytesMax: number;
   readonly clock: Clock;
 }
 
@@ -186,7 +185,7 @@ export class CallRates {
     const { clients, hook, opened, reads } = this.#options;
     const throttle = clients.throttleOf(hook.clientOf(call));
     if (throttle === undefined) return undefined;
-    const ticket = new CallTicket(this.#options, { throttle, call, request });
+    const ticket = new CallTicket(opened, { throttle, call, request });
     const txn = throttle.holdsUp(ticket, nowMs) ? txnOf(request) : undefined;
     if (txn !== undefined) {
       const ops = costs.opsOf(txn);
@@ -235,22 +234,23 @@ class CallTicket implements Ticket {
   readonly writes: boolean;
   readonly requestBytes: number;
   readonly keptBytes: number;
-  readonly responseBytesMax: number;
   exemption: Ticket["exemption"] = "none";
   releasedKey: string | undefined = undefined;
   prepaidBytes = 0;
   isEnded = false;
+  /** Where the key of a plain get ends in its message; 0 for any other request. */
+  readonly #keyEnd: number;
   readonly #opened: CallRatesOptions["opened"];
   /** Undefined if the response is not charged, so that a large put is not kept. */
   readonly #request: RatedRequest | undefined;
 
   constructor(
-    { opened, requestBytesMax }: CallRatesOptions,
+    opened: CallRatesOptions["opened"],
     { throttle, call, request }: { throttle: Throttle; call: RatedCall; request: RatedRequest },
   ) {
     const { path, content } = request;
-    const isPlainGet = path === RANGE && plainRangeKeyEnd(content as Buffer) !== 0;
-    const isPlain = isPlainGet || (path === PUT && plainPutBytes(content as Buffer) !== 0);
+    this.#keyEnd = path === RANGE ? plainRangeKeyEnd(content as Buffer) : 0;
+    const isPlain = this.#keyEnd !== 0 || (path === PUT && plainPutBytes(content as Buffer) !== 0);
     const txn = isPlain ? undefined : txnOf(request);
     const ops = txn && costs.opsOf(txn);
     this.throttle = throttle;
@@ -260,12 +260,19 @@ class CallTicket implements Ticket {
       throttle.limitsReads && (!this.writes || (ops?.some(costs.returnsRecords) ?? false));
     this.requestBytes = request.bytes;
     this.keptBytes = ops === undefined ? 0 : costs.keptBytes(opened.store, ops);
-    this.responseBytesMax = isPlainGet ? requestBytesMax : Number.POSITIVE_INFINITY;
     this.#opened = opened;
     this.#request = this.reads ? request : undefined;
   }
 
   estimateResponse(): number {
+    if (this.#request !== undefined && this.#keyEnd !== 0) {
+      const bytes = this.#request.content as Buffer;
+      return this.#opened.store.sizeOfLatest({
+        bytes,
+        start: PLAIN_RANGE_KEY_START,
+        end: this.#keyEnd,
+      });
+    }
     const txn = this.#request && txnOf(this.#request);
     if (txn === undefined) return Number.POSITIVE_INFINITY;
     return costs.returnedBytes(this.#opened.store, costs.opsOf(txn));

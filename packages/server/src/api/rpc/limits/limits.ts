@@ -16,6 +16,8 @@ export const limitBounds = {
   waitingBytesMin: 64 * 1024,
   /** The keys whose sizes are added up for the estimate of a response. */
   estimatedKeysMax: 1_000,
+  /** About what a response has beside its records. */
+  responseHeaderBytes: 48,
   /** The estimate of a response whose size is unknown, as a fraction of a second's worth. */
   unknownResponseFraction: 1 / 2,
   /** An unlock passes at once only with a request and a response up to these sizes. */

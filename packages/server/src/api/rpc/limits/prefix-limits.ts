@@ -44,6 +44,8 @@ export class PrefixLimits {
   /** What `#limited` was made of. */
   #source: { readonly counts: PrefixCounts; readonly rules: Rules["prefixes"] } | undefined;
   #limited = new Map<PrefixCount, LimitedPrefix>();
+  /** The prefixes for each list of counts that `PrefixCounts.of` has returned. */
+  #nested = new WeakMap<readonly PrefixCount[], readonly LimitedPrefix[]>();
   /** The keys that a write in flight frees, and needs to fit. No other write may count on them. */
   readonly #spent = new Set<string>();
 
@@ -83,6 +85,7 @@ export class PrefixLimits {
     const before = new Map([...this.#limited.values()].map((prefix) => [prefix.name, prefix]));
     const followed = counts.follow([...rules.keys()].map((name) => bytesToLatin1(utf8(name))));
     this.#source = { counts, rules };
+    this.#nested = new WeakMap();
     this.#limited = new Map(
       [...rules].map(([name, rule], i) => {
         const [count, known] = [followed[i]!, before.get(name)];
@@ -107,7 +110,7 @@ export class PrefixLimits {
     if (counts === undefined) return undefined;
     const keys = "key" in write ? 1 : Math.max(write.success.length, write.failure.length);
     const bytes = requestBytes + keys * limitBounds.recordOverheadBytes;
-    const prefixes = counts.map((count) => this.#limited.get(count)!);
+    const prefixes = this.#nested.get(counts) ?? this.#prefixesOf(counts);
     for (const { rule, count, inFlight } of prefixes) {
       const hasSlack =
         isFarBelow(rule.bytes, count.bytes, inFlight.bytes + bytes) &&
@@ -151,6 +154,13 @@ export class PrefixLimits {
     };
     add(1);
     return () => add(-1);
+  }
+
+  #prefixesOf(counts: readonly PrefixCount[]): readonly LimitedPrefix[] {
+    return this.#nested.getOrInsert(
+      counts,
+      counts.map((count) => this.#limited.get(count)!),
+    );
   }
 
   #judge(write: Write, meter: GrowthMeter): Verdict {

@@ -14,11 +14,6 @@ export class Rate {
   #tokens = Number.POSITIVE_INFINITY;
   #refilledMs = 0;
 
-  /** What the bucket held at the last call of `debtMs`, less the charges since. */
-  get level(): number {
-    return this.#tokens;
-  }
-
   /** The time until the debt is paid; 0 if there is none. @param more is added to the debt */
   debtMs(nowMs: number, more = 0): number {
     if (this.limit === undefined) return 0;

@@ -26,7 +26,6 @@ function setUp(maximums: Maximums, waiting = { bytesMax: 1e9, usedBytes: 0 }) {
       requestBytes: 0,
       prepaidBytes: 0,
       keptBytes: 0,
-      responseBytesMax: Number.POSITIVE_INFINITY,
       estimateResponse: () => responseBytes,
       exemption: "none",
       isEnded: false,
@@ -98,8 +97,7 @@ test("concurrent long reads keep to the rate, and short ones are not held up", a
 
 test("small reads before large ones, and reads of unknown size, don't lift the rate", async () => {
   const unknown = { ...READ, estimateResponse: () => Number.POSITIVE_INFINITY };
-  const bounded = { ...READ, responseBytesMax: 1_500_000 };
-  for (const read of [READ, unknown, bounded]) {
+  for (const read of [READ, unknown]) {
     const { call, all } = setUp({ "read-bytes-per-second": 10_000_000 });
     await all(times(20, () => call(read, 100)));
     const passed = await all(times(100, () => call(read, 1_500_000)));

@@ -12,8 +12,6 @@ export interface Ticket {
   readonly requestBytes: number;
   /** What the call stores beyond its request. */
   readonly keptBytes: number;
-  /** An upper bound of the response that is known without a look at the store, or Infinity. */
-  readonly responseBytesMax: number;
   /** Looks at the store for an estimate of the response. @returns Infinity if there is none */
   estimateResponse(): number;
   /** The rates that charge the call, but don't delay or refuse it. */
@@ -131,15 +129,10 @@ export class Throttle {
     if (this.#reads.timer !== undefined) this.#drain(this.#reads);
   }
 
-  /** The upper bound saves a look at the store, and does no harm while the bucket stays half full. */
   #estimateBytes(ticket: Ticket): number {
-    const { level, limit } = this.rates[2];
-    if (limit === undefined) return 0;
-    if (level - ticket.responseBytesMax >= limit.max / 2) return ticket.responseBytesMax;
     const bytes = ticket.estimateResponse();
-    return Number.isFinite(bytes)
-      ? bytes
-      : Math.ceil(limit.max * limitBounds.unknownResponseFraction);
+    if (Number.isFinite(bytes)) return bytes + limitBounds.responseHeaderBytes;
+    return Math.ceil((this.rates[2].limit?.max ?? 0) * limitBounds.unknownResponseFraction);
   }
 
   async #writeAfter(read: Promise<void>, ticket: Ticket): Promise<void> {
