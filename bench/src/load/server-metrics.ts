@@ -9,7 +9,7 @@ export type Metrics = (name: string) => number | undefined;
 
 export type MemberMetrics = Metrics & { readonly engineCounters: EngineCounters };
 
-const ENGINE_COUNTER = /^kvorum_engine_(?:counter_total|gauge)\{name="(.*)"\} (\S+)$/gm;
+const ENGINE_COUNTER = /^kvorum_engine_(?:activity_total|state)\{name="(.*)"\} (\S+)$/gm;
 
 /** Milliseconds after which a server that doesn't tell its metrics is taken to have none. */
 const METRICS_WITHIN_MS = 10_000;

@@ -11,13 +11,13 @@ export function engineFamilies(counters: () => EngineCounters | undefined): Metr
       .map(([name, value]) => ({ labels: { name }, value }));
   return [
     {
-      name: "kvorum_engine_counter_total",
+      name: "kvorum_engine_activity_total",
       help: "The storage engine's own running totals since its store was opened, such as cache hits.",
       type: "counter",
       samples: samples("counter"),
     },
     {
-      name: "kvorum_engine_gauge",
+      name: "kvorum_engine_state",
       help: "The storage engine's own figures of its state, such as free pages or files in a level.",
       type: "gauge",
       samples: samples("gauge"),

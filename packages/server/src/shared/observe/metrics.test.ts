@@ -268,8 +268,8 @@ it("requests that come one by one within a turn of the event loop share the expo
 it("shows an engine's sums as counters and its other numbers as gauges", async () => {
   const engineCounters = { hits_total: 7, 'free "pages"': 2, broken: "many" as never };
   const lines = (await metricsOf({}, { engineCounters }).text()).split("\n");
-  expect(lines.filter((line) => /^kvorum_engine_(counter|gauge)/.test(line))).toEqual([
-    'kvorum_engine_counter_total{name="hits_total"} 7',
-    'kvorum_engine_gauge{name="free \\"pages\\""} 2',
+  expect(lines.filter((line) => /^kvorum_engine_(activity|state)/.test(line))).toEqual([
+    'kvorum_engine_activity_total{name="hits_total"} 7',
+    'kvorum_engine_state{name="free \\"pages\\""} 2',
   ]);
 });
