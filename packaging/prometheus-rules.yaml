@@ -298,6 +298,26 @@ groups:
           description: See docs/operations/backup.md#when-the-target-fails.
 
       # increase() misses a gap from before the first scrape of a target, or of a restarted member.
+      # A cluster that was restored by hand becomes the owner within a minute.
+      - alert: KvorumBackupNotOwner
+        expr: kvorum_cluster_info and ignoring (raft_cluster) kvorum_backup_owner == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Another cluster owns the backup archive, says {{ $labels.instance }}."
+          description: Run kvorumctl check cluster, and see docs/operations/backup.md#the-owner.
+
+      - alert: KvorumRestoredFromBackup
+        expr: |
+          group by (namespace, raft_cluster) (
+            kvorum_cluster_info and ignoring (raft_cluster)
+            time() - kvorum_backup_restore_timestamp_seconds < 3600
+          )
+        labels: { severity: warning }
+        annotations:
+          summary: "Cluster {{ $labels.raft_cluster }} was restored from its backup within the last hour."
+          description: The last writes may be lost. kvorumctl check cluster names the restored state.
+
       - alert: KvorumBackupGap
         expr: |
           kvorum_cluster_info and ignoring (raft_cluster) (

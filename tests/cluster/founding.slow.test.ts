@@ -1,13 +1,12 @@
 import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Archive, findNewest, openTarget } from "@kvorum/backup";
+import { Archive, forecastRestore, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { type EmbeddedServer, type EmbedOptions, startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { backupLimits } from "../../packages/backup/src/limits.ts";
 import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
-import { archiveWatchLimits } from "../../packages/server/src/operations/backup/limits.ts";
 import { serverLimits } from "../../packages/server/src/shared/limits.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { EmbeddedCluster } from "../support/embedded-cluster.ts";
@@ -24,13 +23,11 @@ const RESTORING = { "restore-from-backup": true, "initial-cluster-state": "exist
 const ROOT = { username: "root", password: "secret" };
 
 function newBackup() {
-  const { stillMs } = archiveWatchLimits;
-  Object.assign(archiveWatchLimits, { stillMs: 500 });
-  onTestFinished(() => void Object.assign(archiveWatchLimits, { stillMs }));
+  const before = { ...backupLimits };
   // A member that stops at once has its whole backup to upload, however slow the machine is.
-  const { stopTimeoutMs } = backupLimits;
-  Object.assign(backupLimits, { stopTimeoutMs: DEADLINE_MS });
-  onTestFinished(() => void Object.assign(backupLimits, { stopTimeoutMs }));
+  const stop = { stopTimeoutMs: DEADLINE_MS, stopStallMs: DEADLINE_MS };
+  Object.assign(backupLimits, { ...stop, signStillMs: 500 });
+  onTestFinished(() => void Object.assign(backupLimits, before));
   // A test also puts files beside it.
   const directory = join(scratchDirectory("backup"), "archive");
   mkdirSync(directory);
@@ -40,7 +37,7 @@ function newBackup() {
 /** A leader that has lost its quorum can't begin a backup, not even when it stops. */
 async function untilArchived(url: string, revision: number): Promise<void> {
   const archive = new Archive({ target: await openTarget(url), key: undefined, clock: nodeClock });
-  await expect.poll(() => findNewest(archive)).toMatchObject({ revision });
+  await expect.poll(() => forecastRestore(archive)).toMatchObject({ outcome: { revision } });
 }
 
 /** Starts a member until it gives this reason for its wait. */

@@ -33,9 +33,9 @@ useSmallSegments();
 
 // On a busy machine, the last upload of a member that stops can take longer than it may by default.
 beforeAll(() => {
-  const { stopTimeoutMs } = backupLimits;
-  Object.assign(backupLimits, { stopTimeoutMs: DEADLINE_MS });
-  return () => void Object.assign(backupLimits, { stopTimeoutMs });
+  const { stopTimeoutMs, stopStallMs } = backupLimits;
+  Object.assign(backupLimits, { stopTimeoutMs: DEADLINE_MS, stopStallMs: DEADLINE_MS });
+  return () => void Object.assign(backupLimits, { stopTimeoutMs, stopStallMs });
 });
 
 /** A member in this process, whose stop therefore waits for its last upload. */

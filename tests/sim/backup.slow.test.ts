@@ -2,9 +2,10 @@ import { etcdserverpb, ProposalField } from "@kvorum/api";
 import { createMemoryEngine } from "@kvorum/backends";
 import {
   Archive,
-  Archiver,
+  type Archiver,
   findNewest,
   MemoryTarget,
+  readOwner,
   restore,
   verifyArchive,
 } from "@kvorum/backup";
@@ -14,8 +15,8 @@ import { OfflineStore } from "@kvorum/server/backup";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
 import type { MemberParts } from "../../packages/server/src/boot/open-member.ts";
+import { MemberBackup } from "../../packages/server/src/operations/backup/member-backup.ts";
 import { MemberSource } from "../../packages/server/src/operations/backup/member-source.ts";
-import { peersOf } from "../../packages/server/src/operations/backup/node-backup.ts";
 import { stageRestore } from "../../packages/server/src/operations/backup/stage-restore.ts";
 import { diskLimits } from "../../packages/server/src/operations/space/limits.ts";
 import type { Member } from "../../packages/server/src/process/member/member.ts";
@@ -34,17 +35,17 @@ async function backedUpMember(options: Partial<MemberOptions> = {}) {
   const machine = new SimulatedMember(createPrng(1), flags);
   const target = new MemoryTarget();
   const warnings: string[] = [];
-  const logger = { info() {}, warn: (message: string) => warnings.push(message) };
+  const logger = { ...recordingLogger(), warn: (message: string) => warnings.push(message) };
   let running: { member: Member; parts: MemberParts; archiver: Archiver };
   const attach = (member: Member) =>
     member.observe((parts, link) => {
       const { clock } = parts.options;
-      const source = new MemberSource(member, parts, BACKLOG_BYTES);
       const archive = new Archive({ target, key: undefined, clock });
-      const sides = { archive, source, peers: peersOf(member, parts, link) };
-      const archiver = new Archiver({ ...sides, clock, logger, retentionMs: 3_600_000 });
-      running = { member, parts, archiver };
-      return { onEntry: (entry) => source.onEntry(entry), stop: () => archiver.stop() };
+      const limits = { retentionMs: 3_600_000, backlogBytesMax: BACKLOG_BYTES };
+      const logged = { ...parts, options: { ...parts.options, logger } };
+      const backup = new MemberBackup({ ...limits, archive, member, parts: logged, link });
+      running = { member, parts, archiver: backup.archiver };
+      return backup.observer;
     });
   const until = async (isDone: () => boolean) => {
     while (!isDone()) await machine.clock.run(20);
@@ -178,6 +179,8 @@ test("a restore takes no disk space beside its store, and replaces one that was 
     archive,
     clock: nodeClock,
     logger: recordingLogger(),
+    name: self.name,
+    advertisePeerUrls: self.peerUrls,
     dataDir: PATHS,
     engine: stores.engineOf(fs, queueMicrotask),
     cluster: { id: 2n, self: self.id, members: [self] },
@@ -185,7 +188,8 @@ test("a restore takes no disk space beside its store, and replaces one that was 
   };
   const staged = new Set<unknown>();
   for (let round = 0; round < 2; round++) {
-    expect(await stageRestore(staging, await findNewest(archive))).toBe(member.revision());
+    const newest = await findNewest(archive, await readOwner(archive));
+    expect((await stageRestore(staging, newest)).restore.revision).toBe(member.revision());
     const [name] = await fs.list(PATHS.snapDirectory);
     staged.add((await stores.storeIn(fs, `${PATHS.snapDirectory}/${name}`))!.name);
   }

@@ -1,24 +1,17 @@
-import { syncBuiltinESMExports } from "node:module";
-import zlib from "node:zlib";
-import { beforeAll, vi } from "vitest";
+import { beforeAll } from "vitest";
+import { backupLimits } from "../../packages/backup/src/limits.ts";
+import { codeArchiveInThisThread } from "./cluster/backed-up-cluster.ts";
 import { runFoundingSeed } from "./cluster/run-founding-seed.ts";
 import { describeSeeds } from "./cluster/seeds.ts";
 
-// Node's thread pool codes the archive's objects in real time, which no seed could replay.
+codeArchiveInThisThread();
+
+// Each restore would otherwise wait for 30 seconds. cluster-owner.slow.test.ts has the real times.
 beforeAll(() => {
-  const inThisThread = (code: typeof zlib.brotliCompressSync) =>
-    ((bytes: Buffer, options: zlib.BrotliOptions, done: zlib.CompressCallback) =>
-      done(null, code(bytes, options))) as typeof zlib.brotliCompress;
-  const { brotliCompressSync: compress, brotliDecompressSync: decompress } = zlib;
-  const spies = [
-    vi.spyOn(zlib, "brotliCompress").mockImplementation(inThisThread(compress)),
-    vi.spyOn(zlib, "brotliDecompress").mockImplementation(inThisThread(decompress)),
-  ];
-  syncBuiltinESMExports();
-  return () => {
-    for (const spy of spies) spy.mockRestore();
-    syncBuiltinESMExports();
-  };
+  const before = { ...backupLimits };
+  const shorter = { signIntervalMs: 2_000, ownerCheckIntervalMs: 3_000, signStillMs: 8_000 };
+  Object.assign(backupLimits, shorter);
+  return () => void Object.assign(backupLimits, before);
 });
 
 /** Members that look empty: behind shared names, below unmounted volumes, and beside a backup. */

@@ -11,6 +11,7 @@ import {
   MARKERS,
   manifestName,
   markerName,
+  OWNER_RECORDS,
   parseName,
   segmentName,
 } from "./format/names.ts";
@@ -64,6 +65,10 @@ export class Archive {
     return new Archive({ ...this.#options, signal });
   }
 
+  get isAborted(): boolean {
+    return this.#options.signal?.aborted === true;
+  }
+
   /** As `Target.expectArchive`. */
   expectArchive(): void {
     this.#options.target.expectArchive?.();
@@ -86,7 +91,7 @@ export class Archive {
   }
 
   seal(name: string, header: object, body: readonly Uint8Array[] = []): Buffer {
-    return seal(name, { header, body }, this.#options.key);
+    return seal(name, { header, body }, this.#keyOf(name));
   }
 
   /**
@@ -104,11 +109,11 @@ export class Archive {
   }
 
   async read(name: string): Promise<Content<unknown>> {
-    const { target, key } = this.#options;
+    const { target } = this.#options;
     const read = () => this.#call((signal) => target.read(name, signal));
     const bytes = await this.#retry(read).catch(blame(name));
     if (bytes === undefined) throw objectError("MISSING", name, "is missing");
-    return unseal(name, bytes, key);
+    return unseal(name, bytes, this.#keyOf(name));
   }
 
   async readManifest(window: string, base: BaseId): Promise<Manifest> {
@@ -207,6 +212,11 @@ export class Archive {
 
   lastSegment(window: string): Promise<ListedSegment | undefined> {
     return this.#lastUnder(`${window}/log/`, segmentName(window, Number.MAX_SAFE_INTEGER));
+  }
+
+  /** The owner record is never encrypted, since a cluster with another key must read it too. */
+  #keyOf(name: string): BackupKey | undefined {
+    return name.startsWith(OWNER_RECORDS) ? undefined : this.#options.key;
   }
 
   /** The last segment under `prefix` whose name doesn't sort after `limit`. */

@@ -1,14 +1,13 @@
 export { Archive, type ArchiveOptions } from "./archive.ts";
 export { BackupError } from "./backup-error.ts";
-export {
-  type AppliedState,
-  type ApplyRules,
-  isTimelineEnd,
-  type Manifest,
-  type TimelineEnd,
-} from "./format/headers.ts";
+export type { AppliedState, ApplyRules, Manifest } from "./format/headers.ts";
 export { readKeyFile } from "./format/key.ts";
 export type { BaseId } from "./format/names.ts";
+export { type ClusterIdentity, isRestore, type Restore } from "./format/owner-record.ts";
+export { backupLimits } from "./limits.ts";
+export { type Owner, ownerText, readOwner, readTips } from "./owner/owner.ts";
+export { restoreText } from "./owner/restore-text.ts";
+export { endOfOpening, type TakeOver, takeOver } from "./owner/take-over.ts";
 export {
   type Listing,
   listArchive,
@@ -16,7 +15,13 @@ export {
   type WindowSummary,
 } from "./read/catalog.ts";
 export { type ClockStep, clockStepText } from "./read/clock-steps.ts";
-export { findNewest, holdsCluster, type Newest } from "./read/find-newest.ts";
+export {
+  type Forecast,
+  findNewest,
+  forecastRestore,
+  holdsCluster,
+  type Newest,
+} from "./read/find-newest.ts";
 export { proposalFrom } from "./read/read-objects.ts";
 export { type Progress, Replay } from "./read/replay.ts";
 export type { EntryEffect, OpenReplica, Replica } from "./read/replica.ts";
@@ -28,5 +33,6 @@ export { MemoryTarget } from "./target/memory-target.ts";
 export { openTarget } from "./target/open-target.ts";
 export type { S3Options, Target } from "./target/target.ts";
 export { Archiver } from "./write/archiver.ts";
+export type { ProvenEnd } from "./write/locate.ts";
 export type { BackupSource, BaseStream } from "./write/source.ts";
 export type { BackupPeers, BackupStanding } from "./write/stand-in.ts";

@@ -17,8 +17,30 @@ export const backupLimits = {
    * Source: longer than the S3 target's own timeout.
    */
   callTimeoutMs: 90_000,
-  /** How long a stopping leader tries to upload its last entries. */
-  stopTimeoutMs: 2_000,
+  /** How long a stopping leader uploads its last entries. */
+  stopTimeoutMs: 15_000,
+  /** It gives up sooner if no upload ends for this long. Source: a whole segment at 1 MB a second. */
+  stopStallMs: 7_000,
+  /** The pause after a failed upload of a stopping member that is to release the archive. */
+  stopRetryMs: 250,
+
+  /** How often the member that uploads checks the owner record, and signs. */
+  signIntervalMs: 10_000,
+  /** How often the other members check it. They find it renewed, unless that member is gone. */
+  ownerCheckIntervalMs: 11_000,
+  /** No member uploads or begins to serve on an older check. */
+  ownerCheckAgeMsMax: 15_000,
+  /**
+   * An owner counts as gone once its record has stood still for this long. If the member that signs
+   * is lost, another one signs within two of its checks.
+   */
+  signStillMs: 30_000,
+  /** After a slower read of the record, that time begins anew: the owner's write may be as slow. */
+  signReadMsMax: 5_000,
+  /** How long a starting member waits for the owner record. */
+  startWaitMs: 3_000,
+  /** The owner record lists this many restores, and the clusters that they have fenced. */
+  recordedRestoresMax: 100,
 
   /**
    * A new base is due when replay would read this much, or the store's size if that is more.

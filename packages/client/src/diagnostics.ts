@@ -13,6 +13,7 @@ const REVISION_TIMES = method(DiagnosticsDefinition, methods.revisionTimes);
 const REVISION_AT = method(DiagnosticsDefinition, methods.revisionAt);
 const ENGINE = method(DiagnosticsDefinition, methods.engine);
 const SELF_CHECK = method(DiagnosticsDefinition, methods.selfCheck);
+const CLAIM_BACKUP = method(DiagnosticsDefinition, methods.claimBackup);
 const { ClusterDefinition } = etcdserverpb;
 const MEMBER_LIST = method(ClusterDefinition, ClusterDefinition.methods.memberList);
 const NOT_LOAD = { "client-api-version": "3.7", "kvorum-console": "1" };
@@ -23,6 +24,7 @@ export type KeyHistoryResponse = Response<kvorumpb.KeyHistoryResponse>;
 export type RevisionTimesResponse = Response<kvorumpb.RevisionTimesResponse>;
 export type EngineResponse = Response<kvorumpb.EngineResponse>;
 export type SelfCheckResponse = Response<kvorumpb.SelfCheckResponse>;
+export type ClaimBackupResponse = Response<kvorumpb.ClaimBackupResponse>;
 export type RevisionAtResponse = Response<kvorumpb.RevisionAtResponse>;
 
 /**
@@ -62,6 +64,14 @@ export class Diagnostics {
   /** What the member finds wrong with its peers and certificates. It dials the peers for this. */
   async selfCheck(options: EndpointCallOptions = {}): Promise<SelfCheckResponse> {
     return received(await this.#transport.unary(SELF_CHECK, {}, "read", options));
+  }
+
+  /**
+   * Makes the member's cluster the owner of its backup archive, as `kvorumctl backup claim` does.
+   * A fenced cluster then serves again.
+   */
+  async claimBackup(options: EndpointCallOptions = {}): Promise<ClaimBackupResponse> {
+    return received(await this.#transport.unary(CLAIM_BACKUP, {}, "write", options));
   }
 
   /** The member list, for polling: it needs no quorum, and `traffic` doesn't count it as load. */

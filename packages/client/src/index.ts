@@ -19,6 +19,7 @@ export { Election, type Leadership, type Proclamation } from "./concurrency/elec
 export type { Lock } from "./concurrency/lock.ts";
 export type { SessionOptions } from "./concurrency/session.ts";
 export {
+  type ClaimBackupResponse,
   Diagnostics,
   type KeyHistoryResponse,
   type RevisionAtResponse,

@@ -184,6 +184,7 @@ export class Machine {
     const fs = this.node.fileSystem;
     if ((await fs.stat(VOLUME)) !== undefined) await fs.remove(VOLUME, { recursive: true });
     await fs.makeDirectory(VOLUME);
+    await fs.syncDirectory("/");
     this.mount();
   }
 

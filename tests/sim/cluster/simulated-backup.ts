@@ -1,13 +1,10 @@
-import { Archive, Archiver, MemoryTarget, type Target } from "@kvorum/backup";
+import { Archive, MemoryTarget, type Target } from "@kvorum/backup";
 import { type Clock, pause } from "@kvorum/base";
 import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
 import type { MemberParts } from "../../../packages/server/src/boot/open-member.ts";
 import { ArchiveWatch } from "../../../packages/server/src/operations/backup/archive-watch.ts";
-import {
-  type EntryObserver,
-  MemberSource,
-} from "../../../packages/server/src/operations/backup/member-source.ts";
-import { peersOf } from "../../../packages/server/src/operations/backup/node-backup.ts";
+import { MemberBackup } from "../../../packages/server/src/operations/backup/member-backup.ts";
+import type { EntryObserver } from "../../../packages/server/src/operations/backup/member-source.ts";
 import type { Member } from "../../../packages/server/src/process/member/member.ts";
 import type { PeerLink } from "../../../packages/server/src/replication/link/peer-link.ts";
 
@@ -18,7 +15,9 @@ export class SimulatedBackup {
   latencyMs = 5;
   /** The peer URLs of the machines that see an empty directory in place of the share. */
   readonly unmounted = new Set<string>();
-  readonly #archivers = new WeakMap<Member, Archiver>();
+  /** The peer URLs of the machines that can't reach the target. */
+  readonly cutOff = new Set<string>();
+  readonly #backups = new WeakMap<Member, MemberBackup>();
 
   readonly watch: NonNullable<MemberOptions["watchBackup"]> = (options, place) => {
     const archive = this.#archiveOf(options);
@@ -27,21 +26,20 @@ export class SimulatedBackup {
 
   /** For `Member.observe`. */
   observer(member: Member, parts: MemberParts, link: PeerLink): EntryObserver {
-    const { clock, logger } = parts.options;
-    const source = new MemberSource(member, parts, 2 ** 30);
-    const sides = { archive: this.#archiveOf(parts.options), peers: peersOf(member, parts, link) };
-    const archiver = new Archiver({ ...sides, source, clock, logger, retentionMs: 3_600_000 });
-    this.#archivers.set(member, archiver);
-    return {
-      onEntry: (entry) => source.onEntry(entry),
-      standing: () => archiver.standing,
-      stop: () => archiver.stop(),
-    };
+    const archive = this.#archiveOf(parts.options);
+    const limits = { retentionMs: 3_600_000, backlogBytesMax: 2 ** 30 };
+    const backup = new MemberBackup({ ...limits, archive, member, parts, link });
+    this.#backups.set(member, backup);
+    return backup.observer;
+  }
+
+  of(member: Member): MemberBackup {
+    return this.#backups.get(member)!;
   }
 
   /** Whether the member knows that all its revisions are archived. */
   hasArchived(member: Member): boolean {
-    return this.#archivers.get(member)?.status.revision === member.store.store.currentRevision;
+    return this.of(member).archiver.status.revision === member.store.store.currentRevision;
   }
 
   #archiveOf({ clock, name }: MemberOptions): Archive {
@@ -51,6 +49,7 @@ export class SimulatedBackup {
   #targetOf(clock: Clock, url: string): Target {
     const reach = async () => {
       await pause(clock, this.latencyMs);
+      if (this.cutOff.has(url)) return Object.assign(new MemoryTarget(), { isDown: true });
       return this.unmounted.has(url) ? new MemoryTarget() : this.target;
     };
     return {

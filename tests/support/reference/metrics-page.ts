@@ -78,7 +78,9 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
     isLagKnown: true,
     isActive: true,
     status: { ...status, lastError: "any" },
-  };
+    ownership: { role: { kind: "guest", problem: "any" } },
+  } as const;
+  const restore = { revision: 0, stateTimeMs: 0, timeMs: 0 };
   const labels = { prefix: "any", client: "any", limit: "any" };
   const limit = { labels, max: 0, used: 0, refusals: 0, delays: 0, isRate: true };
   const metrics = createMetrics({
@@ -103,7 +105,12 @@ async function scrape(features: readonly Feature[]): Promise<ScrapedMetric[]> {
       lastRepair: { reason: "any", source: "any" },
     }),
     budgets: () => [{ name: "any", usedBytes: 0, limitBytes: 0 }],
-    families: features.includes("backup") ? backupFamilies(() => archiver) : [],
+    families: features.includes("backup")
+      ? backupFamilies(
+          () => archiver,
+          () => restore,
+        )
+      : [],
   });
   if (features.includes("audit")) metrics.labelled.auditLines.cell("written");
   return parseMetrics(await metrics.text());

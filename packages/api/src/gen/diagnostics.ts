@@ -235,6 +235,38 @@ export interface SelfCheckResponse {
   embeddedLearnerIds: bigint[];
   /** The certificates and CAs in use. */
   certificates: Certificate[];
+  /** Absent without --backup-url. */
+  backup: BackupReport | undefined;
+}
+
+export interface BackupReport {
+  /** Why this cluster does not own the archive, with the remedy; empty if it does, or if nobody does. */
+  ownerProblem: string;
+  /** A restore at a start has replaced this cluster. */
+  isFenced: boolean;
+  /** The restore at a start that has begun this cluster. */
+  restore: BackupRestore | undefined;
+}
+
+export interface BackupRestore {
+  /** The restored revision, before the jump. */
+  revision: number;
+  /** When the former cluster had that state, since 1970; 0 if unknown. */
+  stateTimeMs: number;
+  timeMs: number;
+}
+
+export interface ClaimBackupRequest {
+}
+
+export interface ClaimBackupResponse {
+  header:
+    | ResponseHeader
+    | undefined;
+  /** The member's --backup-url. */
+  url: string;
+  /** The cluster that owned the archive; empty if it was this one, or none. */
+  formerOwner: string;
 }
 
 export interface UnreachableVoter {
@@ -2076,6 +2108,7 @@ function createBaseSelfCheckResponse(): SelfCheckResponse {
     movedToUrls: [],
     embeddedLearnerIds: [],
     certificates: [],
+    backup: undefined,
   };
 }
 
@@ -2108,6 +2141,9 @@ export const SelfCheckResponse: MessageFns<SelfCheckResponse> = {
     }
     for (const v of message.certificates) {
       Certificate.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.backup !== undefined) {
+      BackupReport.encode(message.backup, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -2191,6 +2227,14 @@ export const SelfCheckResponse: MessageFns<SelfCheckResponse> = {
             message.certificates.push(Certificate.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.backup = BackupReport.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2217,6 +2261,293 @@ export const SelfCheckResponse: MessageFns<SelfCheckResponse> = {
     message.movedToUrls = object.movedToUrls?.map((e) => e) || [];
     message.embeddedLearnerIds = object.embeddedLearnerIds?.map((e) => BigInt(e)) || [];
     message.certificates = object.certificates?.map((e) => Certificate.fromPartial(e)) || [];
+    message.backup = (object.backup !== undefined && object.backup !== null)
+      ? BackupReport.fromPartial(object.backup)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseBackupReport(): BackupReport {
+  return { ownerProblem: "", isFenced: false, restore: undefined };
+}
+
+export const BackupReport: MessageFns<BackupReport> = {
+  encode(message: BackupReport, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ownerProblem !== "") {
+      writer.uint32(10).string(message.ownerProblem);
+    }
+    if (message.isFenced !== false) {
+      writer.uint32(16).bool(message.isFenced);
+    }
+    if (message.restore !== undefined) {
+      BackupRestore.encode(message.restore, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupReport {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupReport();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ownerProblem = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isFenced = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.restore = BackupRestore.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<BackupReport>): BackupReport {
+    return BackupReport.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BackupReport>): BackupReport {
+    const message = createBaseBackupReport();
+    message.ownerProblem = object.ownerProblem ?? "";
+    message.isFenced = object.isFenced ?? false;
+    message.restore = (object.restore !== undefined && object.restore !== null)
+      ? BackupRestore.fromPartial(object.restore)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseBackupRestore(): BackupRestore {
+  return { revision: 0, stateTimeMs: 0, timeMs: 0 };
+}
+
+export const BackupRestore: MessageFns<BackupRestore> = {
+  encode(message: BackupRestore, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.revision !== 0) {
+      writeNumber(writer.uint32(8), "int64", message.revision);
+    }
+    if (message.stateTimeMs !== 0) {
+      writeNumber(writer.uint32(16), "int64", message.stateTimeMs);
+    }
+    if (message.timeMs !== 0) {
+      writeNumber(writer.uint32(24), "int64", message.timeMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): BackupRestore {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseBackupRestore();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.revision = readNumber(reader, "int64");
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.stateTimeMs = readNumber(reader, "int64");
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.timeMs = readNumber(reader, "int64");
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<BackupRestore>): BackupRestore {
+    return BackupRestore.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<BackupRestore>): BackupRestore {
+    const message = createBaseBackupRestore();
+    message.revision = object.revision ?? 0;
+    message.stateTimeMs = object.stateTimeMs ?? 0;
+    message.timeMs = object.timeMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseClaimBackupRequest(): ClaimBackupRequest {
+  return {};
+}
+
+export const ClaimBackupRequest: MessageFns<ClaimBackupRequest> = {
+  encode(_: ClaimBackupRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClaimBackupRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClaimBackupRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ClaimBackupRequest>): ClaimBackupRequest {
+    return ClaimBackupRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ClaimBackupRequest>): ClaimBackupRequest {
+    const message = createBaseClaimBackupRequest();
+    return message;
+  },
+};
+
+function createBaseClaimBackupResponse(): ClaimBackupResponse {
+  return { header: undefined, url: "", formerOwner: "" };
+}
+
+export const ClaimBackupResponse: MessageFns<ClaimBackupResponse> = {
+  encode(message: ClaimBackupResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.header !== undefined) {
+      ResponseHeader.encode(message.header, writer.uint32(10).fork()).join();
+    }
+    if (message.url !== "") {
+      writer.uint32(18).string(message.url);
+    }
+    if (message.formerOwner !== "") {
+      writer.uint32(26).string(message.formerOwner);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ClaimBackupResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseClaimBackupResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.header = ResponseHeader.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.url = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.formerOwner = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ClaimBackupResponse>): ClaimBackupResponse {
+    return ClaimBackupResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ClaimBackupResponse>): ClaimBackupResponse {
+    const message = createBaseClaimBackupResponse();
+    message.header = (object.header !== undefined && object.header !== null)
+      ? ResponseHeader.fromPartial(object.header)
+      : undefined;
+    message.url = object.url ?? "";
+    message.formerOwner = object.formerOwner ?? "";
     return message;
   },
 };
@@ -2572,6 +2903,18 @@ export const DiagnosticsDefinition = {
       requestType: SelfCheckRequest as typeof SelfCheckRequest,
       requestStream: false,
       responseType: SelfCheckResponse as typeof SelfCheckResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Makes this member's cluster the owner of its backup archive, and declares all other timelines
+     * outdated. A fenced member serves this call too. Needs the root role and a quorum.
+     */
+    claimBackup: {
+      name: "ClaimBackup",
+      requestType: ClaimBackupRequest as typeof ClaimBackupRequest,
+      requestStream: false,
+      responseType: ClaimBackupResponse as typeof ClaimBackupResponse,
       responseStream: false,
       options: {},
     },

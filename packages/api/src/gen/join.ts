@@ -31,6 +31,10 @@ export interface Empty {
   localAddress: string;
   /** Why it takes no part in founding an empty cluster; empty if it would. */
   objection: string;
+  /** It has yet to look at its backup's target for the first time. */
+  isLooking: boolean;
+  /** Names the end of the archive that it sees there; empty if it sees none. */
+  archiveView: string;
 }
 
 export interface Running {
@@ -172,7 +176,15 @@ export const Presence: MessageFns<Presence> = {
 };
 
 function createBaseEmpty(): Empty {
-  return { request: undefined, listedUrls: [], quietMs: 0, localAddress: "", objection: "" };
+  return {
+    request: undefined,
+    listedUrls: [],
+    quietMs: 0,
+    localAddress: "",
+    objection: "",
+    isLooking: false,
+    archiveView: "",
+  };
 }
 
 export const Empty: MessageFns<Empty> = {
@@ -191,6 +203,12 @@ export const Empty: MessageFns<Empty> = {
     }
     if (message.objection !== "") {
       writer.uint32(42).string(message.objection);
+    }
+    if (message.isLooking !== false) {
+      writer.uint32(48).bool(message.isLooking);
+    }
+    if (message.archiveView !== "") {
+      writer.uint32(58).string(message.archiveView);
     }
     return writer;
   },
@@ -248,6 +266,22 @@ export const Empty: MessageFns<Empty> = {
             message.objection = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.isLooking = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.archiveView = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -272,6 +306,8 @@ export const Empty: MessageFns<Empty> = {
     message.quietMs = object.quietMs ?? 0;
     message.localAddress = object.localAddress ?? "";
     message.objection = object.objection ?? "";
+    message.isLooking = object.isLooking ?? false;
+    message.archiveView = object.archiveView ?? "";
     return message;
   },
 };

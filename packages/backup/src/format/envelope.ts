@@ -18,9 +18,11 @@ import { createCipheriv, createDecipheriv, createHash, hkdfSync, randomBytes } f
 import { asBuffer, freeMemory, utf8 } from "@kvorum/base";
 import { objectError } from "../backup-error.ts";
 import type { BackupKey } from "./key.ts";
+import { OWNER_RECORDS } from "./names.ts";
 
 const MAGIC = "KVBK";
-const FORMAT = 1;
+/** Format 2 adds the owner record. The other objects keep format 1, which every release reads. */
+const formatOf = (name: string) => (name.startsWith(OWNER_RECORDS) ? 2 : 1);
 const FIXED_BYTES = 8;
 const SALT_BYTES = 32;
 const CHECKSUM_BYTES = 32;
@@ -40,7 +42,7 @@ export function seal(
   key: BackupKey | undefined,
 ): Buffer {
   const fixed = Buffer.from(`${MAGIC}\0\0\0\0`);
-  fixed[4] = FORMAT;
+  fixed[4] = formatOf(name);
   fixed[5] = key === undefined ? 0 : 1;
   fixed.writeUInt16BE(Buffer.byteLength(name), 6);
   const head = Buffer.concat([fixed, utf8(name), randomBytes(key === undefined ? 0 : SALT_BYTES)]);
@@ -94,7 +96,7 @@ function checkEnvelope(
   if (!checksumOf(bytes).equals(bytes.subarray(-CHECKSUM_BYTES))) {
     throw objectError("ALTERED", name, "was altered: its checksum is wrong");
   }
-  if (bytes[4] !== FORMAT || bytes[5]! > 1) {
+  if (bytes[4] !== formatOf(name) || bytes[5]! > 1) {
     throw objectError("VERSION", name, `has format ${bytes[4]}.${bytes[5]}: use a newer Kvorum`);
   }
   const nameEnd = FIXED_BYTES + bytes.readUInt16BE(6);

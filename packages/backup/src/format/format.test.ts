@@ -148,7 +148,7 @@ test("a manifest that claims trillions of parts is reported at the first missing
 test("an object with the name of its folder is not listed", async () => {
   const { site, cluster } = await startedSite();
   await cluster.load(1);
-  const names = site.names(/./);
+  const names = [...site.target.objects.keys()].sort();
   for (const name of names) site.target.objects.set(name.replace(/[^/]*$/, ""), Buffer.alloc(0));
   const list = site.target.list.bind(site.target);
   let listings = 0;

@@ -69,8 +69,8 @@ export interface Manifest {
    */
   readonly openMs?: number;
   /**
-   * The state that --restore-from-backup has begun this cluster with; absent for any other cluster,
-   * and up to 0.6.0. Each base repeats it, since retention removes the first.
+   * The state with which --restore-from-backup of 0.7.0 began this cluster. Only that release
+   * writes it, since a restored cluster now continues the timeline.
    */
   readonly parent?: TimelineEnd | undefined;
 }
@@ -116,21 +116,21 @@ export interface SegmentHeader {
   readonly targetClock?: TargetClock | undefined;
 }
 
-type Check = (value: unknown) => boolean;
+export type Check = (value: unknown) => boolean;
 
 export const isCount: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
 /** The upper bound is the largest time that `Date` can hold. */
 export const isTime: Check = (value) => isCount(value) && (value as number) <= 8.64e15;
-const isText: Check = (value) => typeof value === "string";
+export const isText: Check = (value) => typeof value === "string";
 const isRun: Check = (run) =>
   Array.isArray(run) && isCount(run[0]) && (run[1] === null || isTime(run[1]));
-const isAge: Check = (age) => Array.isArray(age) && isCount(age[0]) && isCount(age[1]);
+export const isAge: Check = (age) => Array.isArray(age) && isCount(age[0]) && isCount(age[1]);
 const isTargetClock: Check = (value) =>
   value === undefined || has<TargetClock>(value, { timeMs: isTime, skewMs: Number.isSafeInteger });
 const isMark: Check = (value) =>
   has<Mark>(value, { index: isCount, revision: isCount, authRevision: isCount, timeMs: isTime });
 
-export function isTimelineEnd(value: unknown): value is TimelineEnd {
+function isTimelineEnd(value: unknown): value is TimelineEnd {
   return has<TimelineEnd>(value, { window: isText, index: isCount });
 }
 
@@ -169,7 +169,7 @@ export function isSegmentHeader(value: unknown): value is SegmentHeader {
 }
 
 /** Checks the listed fields. Other fields are ignored, so that a later release can add some. */
-function has<Shape>(value: unknown, checks: Record<keyof Shape, Check>): boolean {
+export function has<Shape>(value: unknown, checks: Record<keyof Shape, Check>): boolean {
   if (typeof value !== "object" || value === null) return false;
   return Object.entries<Check>(checks).every(([name, check]) => check(Reflect.get(value, name)));
 }

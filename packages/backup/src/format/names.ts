@@ -6,12 +6,14 @@
  *   last.
  * - A segment holds consecutive entries of the Raft log. A restore replays them onto a base.
  * - A mark records the index and the revision that the cluster had reached at some time.
- * - A timeline is the backup of one cluster's history.
+ * - A timeline is the backup of one cluster's history. A restore at a start continues it.
  * - A window is a part of a timeline without a gap: bases, and all entries since the first of them.
  * - A marker names the oldest base of a window that retention has kept.
+ * - The owner record names the one cluster whose timeline a restore at a start takes.
  *
  * Numbers in names have 16 digits, so that names sort in numeric order.
  *
+ *     owner/NUMBER                           owner record; the highest number counts
  *     windows/WINDOW-INDEX                   marker: the window is restorable from the base at INDEX
  *     WINDOW/bases/INDEX-REVISION-TIME       manifest of a base
  *     WINDOW/parts/INDEX-REVISION-TIME/N     its content
@@ -37,6 +39,7 @@ export type ObjectName =
   | { readonly kind: "segment"; readonly window: string; readonly first: LogIndex };
 
 export const MARKERS = "windows/";
+export const OWNER_RECORDS = "owner/";
 /** A marker with this index says that retention is removing the whole window. */
 export const RETIRED: LogIndex = Number.MAX_SAFE_INTEGER;
 
@@ -45,6 +48,7 @@ const BASE = String.raw`(\d{16})-(\d{16})-(\d{16})`;
 const MARKER_NAME = new RegExp(String.raw`^${MARKERS}${WINDOW}-(\d{16})$`);
 const BASE_NAME = new RegExp(String.raw`^${WINDOW}/(?:bases/${BASE}|parts/${BASE}/\d{16})$`);
 const SEGMENT_NAME = new RegExp(String.raw`^${WINDOW}/log/(\d{8}/\d{4}/\d{4})$`);
+const OWNER_NAME = new RegExp(String.raw`^${OWNER_RECORDS}(\d{16})$`);
 const WINDOW_NAME = new RegExp(`^${WINDOW}$`);
 
 /** Parses an object's name; undefined if no archiver writes such a name. */
@@ -102,6 +106,16 @@ export function timelineOf(window: string): string {
 
 export function firstIndexOf(window: string): LogIndex {
   return Number(window.slice(window.lastIndexOf("-") + 1));
+}
+
+export function ownerName(number: number): string {
+  return `${OWNER_RECORDS}${digits(number)}`;
+}
+
+/** Undefined unless this is the name of an owner record. */
+export function ownerNumberOf(name: string): number | undefined {
+  const number = Number(OWNER_NAME.exec(name)?.[1]);
+  return isCount(number) ? number : undefined;
 }
 
 export function markerName(window: string, from: LogIndex): string {

@@ -4,6 +4,7 @@ import { asBackupError, BackupError, isAccessProblem, objectError } from "../bac
 import type { Mark, SegmentHeader } from "../format/headers.ts";
 import { type BaseId, firstIndexOf, manifestPrefix, RETIRED, timelineOf } from "../format/names.ts";
 import { backupLimits } from "../limits.ts";
+import { type Owner, readOwner } from "../owner/owner.ts";
 import { type ClockReport, findClockSteps } from "./clock-steps.ts";
 import { despiteRetention } from "./despite-retention.ts";
 import { checkParts, missingSegment, segmentAfter } from "./read-objects.ts";
@@ -32,6 +33,9 @@ export interface Catalog {
 
 export interface Listing extends ClockReport {
   readonly summaries: readonly WindowSummary[];
+  readonly owner?: Owner | undefined;
+  /** Why the owner record can't be read. */
+  readonly ownerProblem?: BackupError;
   readonly unfinished: readonly string[];
 }
 
@@ -100,7 +104,9 @@ export function listArchive(archive: Archive, timeline?: string): Promise<Listin
     // Windows with a wrong key or in cold storage are skipped, since each of their reads would
     // fail.
     const readable = windows.filter((_, i) => !isDenied(summaries[i]!));
-    return { summaries, unfinished, ...(await findClockSteps(readable, scan)) };
+    const owner = await readOwner(archive).catch(asBackupError);
+    const ofOwner = owner instanceof BackupError ? { ownerProblem: owner } : { owner };
+    return { summaries, unfinished, ...ofOwner, ...(await findClockSteps(readable, scan)) };
   };
   const isFinal = ({ summaries, unfinished }: Listing) =>
     unfinished.length === 0 && summaries.every(({ problem }) => problem === undefined);

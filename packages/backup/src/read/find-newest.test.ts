@@ -30,22 +30,24 @@ test("any window is a cluster's, unless retention is removing it", async () => {
   expect(await holdsCluster(archive)).toBe(false);
   await archive.writeMarker(windowOf(2), 1);
   expect(await holdsCluster(archive)).toBe(true);
-  await expect(findNewest(archive)).rejects.toThrow("has no complete base");
+  await expect(findNewest(archive, undefined)).rejects.toThrow("has no complete base");
 });
 
 test("the end of a chain is the newest, whatever the clocks said", async () => {
   const { archive, addBase } = newArchive();
   const first = await addBase(3, 5, { window: "removed-1", index: 9 });
-  expect(await findNewest(archive)).toMatchObject({ end: first, revision: 30 });
+  expect(await findNewest(archive, undefined)).toMatchObject({ end: first, revision: 30 });
   const last = await addBase(1, 3, await addBase(2, 4, first));
-  expect(await findNewest(archive)).toMatchObject({ end: last, revision: 10 });
+  expect(await findNewest(archive, undefined)).toMatchObject({ end: last, revision: 10 });
 });
 
 test("a parent that has grown leaves the choice open", async () => {
   const { archive, addBase } = newArchive();
   await addBase(2, 3, await addBase(1, 5));
   await addBase(1, 6);
-  await expect(findNewest(archive)).rejects.toThrow(/20270101\S+ has changed since 20270102/);
+  await expect(findNewest(archive, undefined)).rejects.toThrow(
+    /20270101\S+ has changed since 20270102/,
+  );
 });
 
 test.for(["siblings", "strangers"])("so do two timelines that are %s", async (relation) => {
@@ -53,7 +55,9 @@ test.for(["siblings", "strangers"])("so do two timelines that are %s", async (re
   const parent = await addBase(1, 5);
   await addBase(2, 3, parent);
   await addBase(3, 3, relation === "siblings" ? parent : undefined);
-  await expect(findNewest(archive)).rejects.toThrow(/none of the timelines 20270102\S+, 20270103/);
+  await expect(findNewest(archive, undefined)).rejects.toThrow(
+    /none of the timelines 20270102\S+, 20270103/,
+  );
 });
 
 test.for<[string, number, number, boolean]>([
@@ -65,6 +69,7 @@ test.for<[string, number, number, boolean]>([
   const { archive, addBase, windowOf } = newArchive();
   const end = await addBase(2, 5);
   await archive.writeMarker(windowOf(day, first), first);
-  if (isObstacle) await expect(findNewest(archive)).rejects.toThrow("a cluster went on after");
-  else expect(await findNewest(archive)).toMatchObject({ end });
+  if (isObstacle)
+    await expect(findNewest(archive, undefined)).rejects.toThrow("a cluster went on after");
+  else expect(await findNewest(archive, undefined)).toMatchObject({ end });
 });

@@ -92,6 +92,11 @@ async function restoreOnce<Opened extends Replica>(
     : planRevision(archive, windows, revision));
   const { replay, window, base } = await follow(options, plan);
   const { replica, timeMs, index } = replay;
+  if (revision !== undefined && replica.revision !== revision) {
+    const message = `revision ${revision} never existed: a restore has jumped to ${replica.revision}`;
+    await replica.close();
+    throw new BackupError("UNRESTORABLE", message);
+  }
   // An auth revision of 1 means that users and roles have never changed, so no warning is needed.
   if (base.revision === revision && replica.authRevision > 1) {
     const when = timeText(base.timeMs);

@@ -1,11 +1,13 @@
 import { type Clock, MemoryFileSystem, SimulatedClock } from "@kvorum/base";
 import { Archive } from "../archive.ts";
 import type { BackupKey } from "../format/key.ts";
+import { OWNER_RECORDS } from "../format/names.ts";
 import type { EntryEffect, Replica } from "../read/replica.ts";
 import { type RestorePoint, restore } from "../read/restore.ts";
 import { verifyArchive } from "../read/verify.ts";
 import { MemoryTarget } from "../target/memory-target.ts";
 import { Archiver } from "../write/archiver.ts";
+import type { ProvenEnd } from "../write/locate.ts";
 import type { BackupSource } from "../write/source.ts";
 import type { BackupPeers } from "../write/stand-in.ts";
 
@@ -71,8 +73,10 @@ export class TestSite {
     return new Archive(this);
   }
 
+  /** It leaves out the owner records, which change all the time. */
   names(pattern: RegExp) {
-    return [...this.target.objects.keys()].filter((name) => pattern.test(name)).sort();
+    const names = [...this.target.objects.keys()].filter((name) => !name.startsWith(OWNER_RECORDS));
+    return names.filter((name) => pattern.test(name)).sort();
   }
 
   async run(seconds: number) {
@@ -110,9 +114,15 @@ export class TestCluster {
   term = 0;
   readonly site: TestSite;
   readonly log: string[];
+  /** A copy of a cluster is given the same. */
+  id: string;
+  /** Above 0 for a cluster that was restored, forced or salvaged. */
+  jump = 0;
+  restoredEnd: ProvenEnd | undefined;
 
   constructor(site: TestSite, log: string[] = []) {
     this.site = site;
+    this.id = `c${site.proposals}`;
     this.log = log;
     this.propose("publish");
   }
@@ -158,6 +168,8 @@ export class TestCluster {
 /** What outlasts a member's restart: its disk, and a wall clock that may be wrong. */
 export class TestMachine {
   fs = new MemoryFileSystem();
+  /** --restore-from-backup */
+  restores = false;
   /** What this machine finds at the URL, if that is not the site's archive. */
   archive: Archive | undefined;
   readonly clock: Clock;
@@ -196,6 +208,7 @@ export class TestMember {
   readonly id: bigint;
   /** While true, it neither asks the other members nor responds to them. */
   isCutOff = false;
+  isKilled = false;
   readonly logged: string[] = [];
   readonly rules = { release: "1", minLeaseTtlSeconds: 2, persistsLeaseCheckpoints: false };
   /** The first entry that the member still has, and the first that the archiver wants. */
@@ -214,12 +227,12 @@ export class TestMember {
     const { retentionMs } = site;
     const archive = machine.archive ?? site.archive;
     this.id = ++site.lastMemberId;
-    const { clock, fs } = machine;
+    const { clock, fs, restores } = machine;
     const stateFile = { fs, path: "/backup-state", isStale: false };
-    const logger = { info: log, warn: log };
+    const logger = { info: log, warn: log, error: log };
     const source = this.#source();
     const sides = { archive, source, peers: this.#peers() };
-    this.archiver = new Archiver({ ...sides, clock, retentionMs, logger, stateFile });
+    this.archiver = new Archiver({ ...sides, clock, retentionMs, logger, stateFile, restores });
     site.members.add(this);
   }
 
@@ -229,6 +242,8 @@ export class TestMember {
     const { isDown } = site.target;
     site.target.isDown = true;
     this.machine.fs = this.machine.fs.crash("keep");
+    // A member that is to release the archive would wait for the target.
+    this.isKilled = true;
     await this.archiver.stop();
     site.target.isDown = isDown;
     site.members.delete(this);
@@ -248,6 +263,7 @@ export class TestMember {
     return {
       ownId: this.id,
       ids: () => others().map(({ id }) => id),
+      isConnected: () => !this.isCutOff,
       followed() {
         const leader = cluster.leader?.id ?? (cluster.isLedByEtcd ? etcd : undefined);
         return leader === undefined || leader === this.ownId
@@ -273,7 +289,19 @@ export class TestMember {
       get rules() {
         return rules();
       },
-      applied,
+      signer: `member ${this.id}`,
+      applied: () => (this.isKilled ? undefined : applied()),
+      restoredEnd: () => cluster.restoredEnd,
+      identity() {
+        const { index } = applied();
+        const [history, birth] = [index, 1].map((at) => `${at} ${btoa(cluster.log[at - 1]!)}`);
+        return { id: cluster.id, jump: cluster.jump, history: history!, index, birth: birth! };
+      },
+      contradicts(history) {
+        const [index, entry = ""] = history.split(" ");
+        return (cluster.log[Number(index) - 1] ?? atob(entry)) !== atob(entry);
+      },
+      beganWithData: () => cluster.jump > 0,
       leaderTerm: () => (cluster.leader === this ? cluster.term : undefined),
       catchUp: () => this.catchUp(),
       read: async (first, last) =>

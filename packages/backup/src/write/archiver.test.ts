@@ -121,10 +121,10 @@ describe("the leader", () => {
     site.clock.advance(1000);
     await vi.waitFor(() => expect(create).toHaveBeenCalled());
     site.clock.advance(90_000);
-    await leader.archiver.settled();
+    await leader.archiver.shipped();
     expect(leader.archiver.status.lastError).toBe("memory: has not answered for 1m30s");
     const stopped = leader.archiver.stop();
-    site.clock.advance(2000);
+    site.clock.advance(7000);
     await stopped;
   });
 
@@ -173,7 +173,7 @@ describe("the leader", () => {
 });
 
 describe("a follower", () => {
-  test("keeps entries until it sees them archived, and asks nothing while idle", async () => {
+  test("keeps entries until it sees them archived, and asks only for the owner while idle", async () => {
     const { site, cluster, leader } = await startedSite();
     const follower = cluster.start();
     await cluster.load(15);
@@ -182,7 +182,7 @@ describe("a follower", () => {
     await leader.archiver.stop();
     const list = vi.spyOn(site.target, "list");
     await site.run(30);
-    expect(list).not.toHaveBeenCalled();
+    expect(new Set(list.mock.calls.map(([{ prefix }]) => prefix))).toEqual(new Set(["owner/"]));
   });
 
   test("shows the lag while no archiver leads, and ships the backlog when it does", async () => {
@@ -318,15 +318,20 @@ describe("a gap", () => {
     expect(replica.entries).toEqual(cluster.logAt(before));
   });
 
-  test("begins a new timeline if the member can't tell whether the old one is its own", async () => {
-    const { site, cluster } = await startedSite();
+  test.each([
+    ["keeps the timeline that the owner record names", 1],
+    ["begins a new timeline if nothing tells whether the old one is its own", 2],
+  ])("%s", async (_, timelines) => {
+    const { site, cluster, leader } = await startedSite();
     await cluster.load(2);
+    await leader.kill();
+    if (timelines === 2) site.target.objects.delete("owner/0000000000000001");
     cluster.propose("put", 9);
     const restarted = cluster.elect(cluster.start());
     restarted.floor = cluster.log.length - 2;
     await site.run(1);
     expect(restarted.logged).toContainEqual(GAP);
-    expect(new Set(await timelinesOf(site)).size).toBe(2);
+    expect(new Set(await timelinesOf(site)).size).toBe(timelines);
   });
 
   test("is noticed when the target is emptied", async () => {

@@ -1,7 +1,9 @@
-import type { LogIndex, Term, Timer } from "@kvorum/base";
+import { type LogIndex, messageOf, pause, type Term, type Timer } from "@kvorum/base";
 import type { Archive } from "../archive.ts";
 import { newTimeline, timelineOf, windowName } from "../format/names.ts";
 import { backupLimits } from "../limits.ts";
+import { Fence } from "../owner/fence.ts";
+import { type Claimed, Ownership } from "../owner/ownership.ts";
 import { retentionIntervalMs } from "./expiry.ts";
 import { type Head, headOfBase, type Located, locate } from "./locate.ts";
 import { Marks } from "./marks.ts";
@@ -23,6 +25,8 @@ export interface ArchiverOptions extends StateFileOptions {
   readonly archive: Archive;
   readonly source: BackupSource;
   readonly peers: BackupPeers;
+  /** --restore-from-backup */
+  readonly restores?: boolean | undefined;
 }
 
 /**
@@ -36,6 +40,8 @@ interface Session {
   writer?: WindowWriter;
   /** The timeline that this leader has found to be its cluster's. Retention touches no other. */
   timeline?: string | undefined;
+  /** The timeline that it writes to, which may have no base yet, and whether it has begun it. */
+  uploading?: { readonly timeline: string; readonly isNew: boolean };
   /** When each job may run again. */
   logDueMs: number;
   maintenanceDueMs: number;
@@ -51,10 +57,12 @@ interface Session {
  * archive ends, so that it keeps the entries that it would need as the next leader. If the leader
  * makes no backup, one follower stands in, and counts as the leader here.
  *
- * A failure of the backup never affects the member.
+ * A failure of the backup never affects the member. Only the `fence` can keep it from serving.
  */
 export class Archiver {
   readonly status: BackupStatus;
+  readonly ownership: Ownership;
+  readonly fence: Fence;
   readonly #options: ArchiverOptions;
   readonly #marks = new Marks();
   readonly #foreign = new Set<string>();
@@ -86,6 +94,13 @@ export class Archiver {
     this.status = new BackupStatus(clock, logger);
     this.#state = new StateFile(options);
     this.#standIn = new StandIn(options.peers);
+    const archive = options.archive.withSignal(this.#stopped.signal);
+    const shared = { ...options, archive, state: this.#state, status: this.status };
+    const uploadsTo = () => this.#session.uploading;
+    this.ownership = new Ownership({ ...shared, uploadsTo, onChecked: () => this.#checked() });
+    const { ownership } = this;
+    const { restores = false } = options;
+    this.fence = new Fence({ ...shared, url: archive.url, ownership, restores });
     this.#timer = clock.every(backupLimits.shipIntervalMs, () => this.#tick());
     // The first leader may ask for the mount point before this member's first tick.
     this.#beginPeersJob();
@@ -105,7 +120,7 @@ export class Archiver {
   }
 
   get isActive(): boolean {
-    return this.#session.term !== undefined;
+    return this.#session.term !== undefined && !this.#stopped.signal.aborted;
   }
 
   get standing(): BackupStanding {
@@ -113,29 +128,38 @@ export class Archiver {
     const { url } = archive;
     const term = source.applied() === undefined ? 0 : (peers.followed()?.term ?? 0);
     const hasArchive = this.#state.url === url;
-    return { url, hasArchive, mountPoint: this.#mountPoint, isActive: this.isActive, term };
+    const { role, claimRule } = this.ownership;
+    const timeline = this.#knownTimeline();
+    const isOwner = role?.kind === "owner" || (role?.kind === "unowned" && timeline !== undefined);
+    const { serving, reason: fence } = this.fence;
+    const ofOwner = { isOwner, timeline, serving, fence, claimRule };
+    const { isActive } = this;
+    return { url, hasArchive, mountPoint: this.#mountPoint, isActive, term, ...ofOwner };
   }
 
-  /** Stops the backup. A leader first uploads its last entries, for up to `stopTimeoutMs`. */
+  /** As `Ownership.claim`. */
+  claim(): Promise<Claimed> {
+    return this.ownership.claim(this.#session.uploading?.timeline ?? this.#knownTimeline());
+  }
+
+  /**
+   * Stops the backup. A leader first uploads its last entries. A sole member with
+   * --restore-from-backup then releases the archive, so that its successor starts at once.
+   * @throws Error if such a member could not upload them, since its disk may not outlast it
+   */
   async stop(): Promise<void> {
-    const { source, clock } = this.#options;
+    const { source, peers, restores = false } = this.#options;
     this.#timer.clear();
+    this.fence.stop();
     // A member may stop before any tick has seen it lead, as that of a short program does.
     if (this.#uploaderTerm() !== undefined) this.#noticeLeadership();
-    const session = this.#session;
-    const { controller } = session;
-    const timer = clock.after(backupLimits.stopTimeoutMs, () => controller.abort());
-    if (session.term !== undefined) {
-      await this.shipped();
-      this.#mark();
-      const canShip = source.applied() !== undefined && !controller.signal.aborted;
-      if (canShip) await this.#runLog(session);
-    }
-    timer.clear();
-    controller.abort();
-    this.#stopped.abort();
+    const releases = restores && peers.ids().length === 0;
+    const uploads = this.isActive && source.applied() !== undefined && !this.#isFencedOut();
+    const lack = uploads ? await this.#shipLast({ releases }) : undefined;
+    this.#abort();
     await this.settled();
     await this.#state.flush();
+    if (lack !== undefined && releases) throw new Error(lack);
   }
 
   /** Resolves when the running upload of segments has ended. A base may still be in progress. */
@@ -146,7 +170,73 @@ export class Archiver {
   /** Resolves when the jobs that are running now have ended. */
   async settled(): Promise<void> {
     const jobs = [this.#logJob, this.#maintenanceJob, this.#retentionJob];
-    await Promise.all([...jobs, this.#retaining, this.#peersJob]);
+    await Promise.all([...jobs, this.#retaining, this.#peersJob, this.ownership.settled()]);
+  }
+
+  /** @returns what the archive lacks, if anything */
+  async #shipLast({ releases }: { readonly releases: boolean }): Promise<string | undefined> {
+    const { clock, logger, source, archive } = this.#options;
+    const { stopTimeoutMs, stopStallMs, stopRetryMs } = backupLimits;
+    const { signal } = this.#stopped;
+    const deadline = clock.after(stopTimeoutMs, () => this.#abort());
+    let progress = { bytes: this.status.uploadedBytes, timeMs: clock.nowMs() };
+    const watch = clock.every(stopRetryMs, () => {
+      const bytes = this.status.uploadedBytes;
+      if (bytes > progress.bytes) progress = { bytes, timeMs: clock.nowMs() };
+      else if (clock.nowMs() - progress.timeMs >= stopStallMs) this.#abort();
+    });
+    await this.shipped();
+    this.#mark();
+    const last = source.applied();
+    const isShipped = () => (this.#head?.index ?? 0) >= (last?.index ?? 0);
+    while (!signal.aborted && !this.#isFencedOut()) {
+      const session = this.#session;
+      await this.#runLog(session);
+      // After a gap or a conflict, a new session goes on.
+      if (session !== this.#session) continue;
+      // Any other member keeps the entries on its disk, and must not delay its stop.
+      if (isShipped() || !releases) break;
+      await unlessAborted(pause(clock, stopRetryMs), signal);
+    }
+    if (releases && isShipped()) {
+      await this.ownership.release().catch((error: unknown) => {
+        logger.warn("failed to release the backup archive", { error: messageOf(error) });
+      });
+    }
+    deadline.clear();
+    watch.clear();
+    if (isShipped() || this.#isFencedOut()) return undefined;
+    const first = this.#head && this.#head.mark.revision + 1;
+    const revisions = `revisions ${first === undefined ? "up" : first} to ${last!.revision}`;
+    const entries = (first ?? 0) > last!.revision ? "changes without a revision" : revisions;
+    const lack = `the backup at ${archive.url} may lack this member's last entries: ${entries}`;
+    logger.error(lack, { error: this.status.lastError ?? "the upload took too long" });
+    return lack;
+  }
+
+  #abort(): void {
+    this.#session.controller.abort();
+    this.#stopped.abort();
+  }
+
+  /** A cluster that serves nothing must not add a timeline, which would stop the next restore. */
+  #isFencedOut(): boolean {
+    return this.fence.reason !== undefined && this.fence.serving !== "yes";
+  }
+
+  #knownTimeline(): string | undefined {
+    const timeline = this.#head && timelineOf(this.#head.window);
+    return timeline === undefined || this.#foreign.has(timeline) ? undefined : timeline;
+  }
+
+  /** Leaves the owner's timeline to the owner. A restore may have continued this cluster's. */
+  #checked(): void {
+    this.fence.decide();
+    const { role } = this.ownership;
+    const timeline = role && "problem" in role ? role.owner?.timeline : undefined;
+    if (!timeline || this.#foreign.has(timeline)) return;
+    this.#foreign.add(timeline);
+    if (this.#session.uploading?.timeline === timeline) this.#endSession(this.#session.term);
   }
 
   #tick(): void {
@@ -163,6 +253,8 @@ export class Archiver {
       this.#retaining = undefined;
     });
     this.#beginPeersJob();
+    this.ownership.tick();
+    this.fence.tick();
     if (clock.nowMs() >= session.logDueMs && source.applied() !== undefined) {
       this.#logJob ??= this.#runLog(session).finally(() => {
         this.#logJob = undefined;
@@ -233,6 +325,7 @@ export class Archiver {
   #endSession(nextTerm: Term | undefined): void {
     this.#session.controller.abort();
     this.#session = newSession(nextTerm);
+    if (this.#stopped.signal.aborted) this.#session.controller.abort();
     this.#abandonedBeforeMs = Math.round(this.#options.clock.wallMs());
   }
 
@@ -270,6 +363,7 @@ export class Archiver {
     const ages = { retentionMs, wallMs: clock.wallMs(), observedAgeMs };
     const intervalMs = retentionIntervalMs(retentionMs);
     try {
+      await this.ownership.check();
       const abandonedBeforeMs = this.#abandonedBeforeMs;
       const result = await applyRetention(archive, { ...ages, timeline, abandonedBeforeMs });
       const { removed, problem } = result;
@@ -294,10 +388,14 @@ export class Archiver {
   }
 
   async #lead(session: Session): Promise<void> {
+    // After an outage, a restore may have replaced this cluster.
+    await this.ownership.checked();
+    if (this.ownership.role === undefined || this.#isFencedOut()) return;
     if (session.writer === undefined) {
       const start = await this.#takeOver(session);
       if (start === undefined) return;
       session.writer = new WindowWriter(this.#contextOf(session), start);
+      await this.#writeTo(session, { timeline: timelineOf(start.head.window), isNew: start.isNew });
     }
     const { writer } = session;
     session.timeline = timelineOf(writer.head.window);
@@ -314,19 +412,32 @@ export class Archiver {
     this.#endSession(session.term);
   }
 
+  /** Has the owner record name the timeline, if this cluster is the owner or becomes the first. */
+  async #writeTo(session: Session, uploading: NonNullable<Session["uploading"]>): Promise<void> {
+    session.uploading = uploading;
+    const { role } = this.ownership;
+    const isNamed = role?.kind === "owner" && role.owner.timeline === uploading.timeline;
+    if (!isNamed) await this.ownership.check();
+  }
+
   /**
    * Finds where a new leader continues the archive. If it can't continue, it begins a new window.
    * @returns undefined if that must wait for another member
    */
   async #takeOver(session: Session): Promise<{ head: Head; isNew: boolean } | undefined> {
-    const { source, logger } = this.#options;
+    const { source, logger, peers } = this.#options;
     await source.catchUp(session.controller.signal);
-    let located = await this.#locate(session);
+    let told = this.#ownedTimeline();
+    let located = await this.#locate(session, told);
     if (located.kind !== "found" || this.#gapReason !== undefined) {
       // A member that still uploads may be about to complete the first base of a new window.
       const others = (await unlessAborted(this.#askPeers(), session.controller.signal)) ?? [];
       if (others.some(({ isActive }) => isActive)) return undefined;
-      if (others.length > 0 || this.standing.hasArchive) located = await this.#locate(session);
+      await this.ownership.check();
+      if (this.#isFencedOut()) return undefined;
+      const ofPeer = others.find(({ id, timeline }) => timeline && peers.isConnected(id));
+      told = this.#ownedTimeline() ?? ofPeer?.timeline;
+      located = await this.#locate(session, told);
     }
     if (located.kind === "found" && this.#gapReason === undefined) {
       const { window, index } = located.head;
@@ -338,24 +449,30 @@ export class Archiver {
     await source.catchUp(session.controller.signal);
     if (this.#uploaderTerm() !== session.term) session.controller.abort();
     session.controller.signal.throwIfAborted();
-    return { head: await this.#beginWindow(session, located), isNew: true };
+    return { head: await this.#beginWindow(session, located, told), isNew: true };
+  }
+
+  #ownedTimeline(): string | undefined {
+    const { role } = this.ownership;
+    return (role?.kind === "owner" && role.owner.timeline) || undefined;
   }
 
   /**
    * Uploads the first base of a new window. After a gap, the window continues the old timeline only
    * if that is known to be this cluster's. Otherwise a new timeline begins.
+   * @param told as in `LocateOptions`
    */
-  async #beginWindow(session: Session, located: Located): Promise<Head> {
+  async #beginWindow(session: Session, located: Located, told: string | undefined): Promise<Head> {
     const { clock, logger } = this.#options;
     const context = this.#contextOf(session);
-    const known = this.#head && timelineOf(this.#head.window);
     const old = located.kind === "found" ? timelineOf(located.head.window) : undefined;
     const previous = located.kind === "gap" ? located.timeline : old;
-    let timeline = previous === known ? known : undefined;
+    let timeline = previous === (told ?? this.#knownTimeline()) ? previous : undefined;
     // Retention may begin now, because on a full target the base needs the space that it frees.
     session.timeline = timeline;
     if (timeline === undefined) this.status.retained(undefined);
     timeline ??= this.#begun ??= newTimeline(clock.wallMs());
+    await this.#writeTo(session, { timeline, isNew: session.timeline === undefined });
     const windowFor = async (index: number): Promise<string> => {
       const window = windowName(timeline, index);
       await context.archive.writeMarker(window, index);
@@ -375,13 +492,14 @@ export class Archiver {
     return headOfBase(window, manifest);
   }
 
-  async #locate(session: Session): Promise<Located> {
+  async #locate(session: Session, told?: string): Promise<Located> {
     await this.#state.loaded;
     const { archive } = this.#options;
     if (this.#state.url === archive.url) archive.expectArchive();
     const known = this.#head && timelineOf(this.#head.window);
     const trustsKnown = session.term === undefined;
-    const knowledge = { known, trustsKnown, proven: this.#state.end, foreign: this.#foreign };
+    const proven = [this.#state.end, this.#options.source.restoredEnd?.()];
+    const knowledge = { known, told, trustsKnown, proven, foreign: this.#foreign };
     const { signal } = session.controller;
     const catchUp = async () => (trustsKnown ? undefined : this.#options.source.catchUp(signal));
     return locate({ ...this.#contextOf(session), ...knowledge, catchUp });

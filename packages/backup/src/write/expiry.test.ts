@@ -126,19 +126,25 @@ describe("a full target after a gap", () => {
     expect(new Set(windows.map(({ timeline }) => timeline)).size).toBe(1);
   });
 
-  test.each(["lost", "corrupt"])("says what helps if the member's state is %s", async (how) => {
-    const { site, leader } = await filled();
-    const { fs } = leader.machine;
-    const text = (await fs.readFile("/backup-state")).toString();
-    await fs.remove("/backup-state");
-    if (how === "corrupt")
-      await fs.writeFile("/backup-state", Buffer.from(text.replace('Ms":', 'Ms":9')));
-    const names = site.names(/./);
-    const { archiver } = leader.revive();
-    await site.run(40);
-    expect(site.names(/./)).toEqual(names);
-    expect(archiver.status.lastError).toMatch(/full, .*: add space, or remove an old timeline$/);
-  });
+  test.each(["lost", "corrupt"])(
+    "says what helps if the member's state is %s, and nobody owns the archive",
+    async (how) => {
+      const { site, leader, target } = await filled();
+      for (const name of target.objects.keys())
+        if (name.startsWith("owner/")) target.objects.delete(name);
+      target.quotaBytes = target.usedBytes;
+      const { fs } = leader.machine;
+      const text = (await fs.readFile("/backup-state")).toString();
+      await fs.remove("/backup-state");
+      if (how === "corrupt")
+        await fs.writeFile("/backup-state", Buffer.from(text.replace('Ms":', 'Ms":9')));
+      const names = site.names(/./);
+      const { archiver } = leader.revive();
+      await site.run(40);
+      expect(site.names(/./)).toEqual(names);
+      expect(archiver.status.lastError).toMatch(/full, .*: add space, or remove an old timeline$/);
+    },
+  );
 
   test("is not touched by a copy of the member, once the original has gone on", async () => {
     const { target, site, cluster, leader } = await filled();

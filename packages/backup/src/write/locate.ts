@@ -55,8 +55,10 @@ export interface LocateOptions {
   readonly source: BackupSource;
   /** The timeline that was this cluster's when the member last looked. */
   readonly known: string | undefined;
-  /** The last proven end. It replaces the comparison with the WAL if that entry has been purged. */
-  readonly proven?: ProvenEnd | undefined;
+  /** The timeline that the owner record or another member gives for this cluster. */
+  readonly told: string | undefined;
+  /** Ends that were proven. They replace the comparison with the WAL if that lacks their entry. */
+  readonly proven: readonly (ProvenEnd | undefined)[];
   /**
    * Accepts the known timeline without comparing it with the member's log. Only a follower sets it.
    */
@@ -73,7 +75,7 @@ export interface LocateOptions {
  * mislead them, and neither can a data directory that was rolled back.
  */
 export async function locate(options: LocateOptions): Promise<Located> {
-  const { archive, known, foreign } = options;
+  const { archive, known, told, foreign } = options;
   const seen = new Set<string>();
   let gap: Located | undefined;
   // The newest windows come first. A restore takes a timeline's last, so only that may be
@@ -86,7 +88,8 @@ export async function locate(options: LocateOptions): Promise<Located> {
     if (verdict === undefined) continue;
     seen.add(timeline);
     if (verdict.kind === "found") return verdict;
-    if (verdict.kind === "gap" && (gap === undefined || timeline === known)) gap = verdict;
+    if (verdict.kind === "gap" && (gap === undefined || timeline === (told ?? known)))
+      gap = verdict;
   }
   if (known !== undefined && !seen.has(known) && !foreign.has(known)) {
     return { kind: "gap", timeline: known, reason: "the target has lost this timeline's objects" };
@@ -126,11 +129,11 @@ async function examine(
     return end > (source.applied()?.index ?? 0) ? { kind: "none" } : examine(options, name, from);
   }
   const [entry] = (await source.read(head.index, head.index)) ?? [];
-  const isProven = proven?.timeline === timeline && proven.index === head.index;
-  if (entry === undefined && !isProven) {
+  const proof = proven.find((each) => each?.timeline === timeline && each.index === head.index);
+  if (entry === undefined && proof === undefined) {
     return { kind: "gap", timeline, reason: `entry ${head.index} is no longer in the WAL` };
   }
-  const fingerprint = entry === undefined ? proven?.fingerprint : fingerprintOf(entry);
+  const fingerprint = entry === undefined ? proof?.fingerprint : fingerprintOf(entry);
   // After --force-new-cluster the timeline counts as foreign too. The members that were left behind
   // may have continued differently, and it stays theirs.
   if (fingerprint !== head.fingerprint || source.isForcedAfter?.(head.index)) {
@@ -145,7 +148,7 @@ async function examine(
  * Reads a window's end. Segments that begin after `applied` are ignored, so that another cluster's
  * long log is not listed.
  */
-async function readHead(archive: Archive, found: Window, applied: LogIndex): Promise<Head> {
+export async function readHead(archive: Archive, found: Window, applied: LogIndex): Promise<Head> {
   const { name: window, bases } = found;
   const newest = bases.at(-1);
   if (newest === undefined) throw lostFirstBase(found);

@@ -1,5 +1,7 @@
 import type { LogIndex, MainRevision, Term } from "@kvorum/base";
-import type { AppliedState, ApplyRules, TimelineEnd } from "../format/headers.ts";
+import type { AppliedState, ApplyRules } from "../format/headers.ts";
+import type { ClusterIdentity } from "../format/owner-record.ts";
+import type { ProvenEnd } from "./locate.ts";
 
 /**
  * What the archiver needs from a member. Each state that it reports is the one right after a
@@ -8,6 +10,8 @@ import type { AppliedState, ApplyRules, TimelineEnd } from "../format/headers.ts
  */
 export interface BackupSource {
   readonly rules: ApplyRules;
+  /** As `OwnerRecord.signer`. */
+  readonly signer: string;
   /** Undefined until the member has applied a proposal since it started or installed a snapshot. */
   applied(): AppliedState | undefined;
   /** Undefined unless this member leads. */
@@ -24,8 +28,14 @@ export interface BackupSource {
   read(first: LogIndex, last: LogIndex): Promise<readonly Uint8Array[] | undefined>;
   /** Whether --force-new-cluster was used after the entry at `index`. Read that entry first. */
   isForcedAfter?(index: LogIndex): boolean;
-  /** As `Manifest.parent`. */
-  parent?(): TimelineEnd | undefined;
+  /** For a cluster that a restore at a start has begun: `endOfOpening`, which no WAL has. */
+  restoredEnd?(): ProvenEnd | undefined;
+  /** Undefined until the member has its cluster's data. */
+  identity(): ClusterIdentity | undefined;
+  /** Whether a `ClusterIdentity`'s `history` or `birth` can't be that of this member's cluster. */
+  contradicts(history: string): boolean;
+  /** Whether the cluster was restored, forced or salvaged. */
+  beganWithData(): boolean;
   /** Asks the member to keep its WAL from `index` on, as far as its limit on the backlog allows. */
   retain(index: LogIndex): Promise<void>;
   timeOf(revision: MainRevision): number | undefined;
@@ -46,4 +56,5 @@ export interface BaseStream {
 export interface BackupLogger {
   info(message: string, fields?: Readonly<Record<string, unknown>>): void;
   warn(message: string, fields?: Readonly<Record<string, unknown>>): void;
+  error(message: string, fields?: Readonly<Record<string, unknown>>): void;
 }

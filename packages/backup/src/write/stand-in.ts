@@ -10,12 +10,35 @@ export interface BackupStanding {
   readonly isActive: boolean;
   /** The term in which it could upload for the leader; 0 if it can't. */
   readonly term: Term;
+  /** Whether its cluster owns the archive, or has a timeline in one without an owner. */
+  readonly isOwner: boolean;
+  /** The timeline that it has proven to be its cluster's. */
+  readonly timeline?: string | undefined;
+  /** Undefined from 0.7.0, as are the next two. */
+  readonly serving?: Serving | undefined;
+  /** As `Fence.reason`. */
+  readonly fence?: string | undefined;
+  readonly claimRule?: ClaimRule | undefined;
 }
+
+/**
+ * Whether a member serves clients, as far as its backup decides that. "yes" is final. "unchecked"
+ * says that it serves until the cluster's first read of the owner record.
+ */
+export type Serving = "starting" | "yes" | "unchecked" | "fenced";
+
+/**
+ * When a cluster that began with restored data may claim the archive by itself. Once it has seen
+ * the owner alive, it may be a drill, and an owner that falls silent may only be restarting.
+ */
+export type ClaimRule = "whenStill" | "whenReleased" | "never";
 
 /** What the archiver needs of the cluster's other members. */
 export interface BackupPeers {
   readonly ownId: MemberId;
   ids(): readonly MemberId[];
+  /** Whether Raft messages pass, which shows that the member at that URL is of this cluster. */
+  isConnected(id: MemberId): boolean;
   /** Undefined unless this member follows a leader. */
   followed(): { readonly leader: MemberId; readonly term: Term } | undefined;
   /** "none" for a member that makes no backup, and undefined if it is silent. Never rejects. */

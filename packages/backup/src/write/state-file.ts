@@ -9,9 +9,11 @@ import {
 } from "@kvorum/base";
 import type { BaseAge } from "../format/headers.ts";
 import { timelineOf } from "../format/names.ts";
+import type { ClusterIdentity } from "../format/owner-record.ts";
 import { backupLimits } from "../limits.ts";
 import type { Head, ProvenEnd } from "./locate.ts";
 import type { BackupLogger } from "./source.ts";
+import type { ClaimRule } from "./stand-in.ts";
 
 export interface StateFileOptions {
   /** Where the state is saved. If undefined, it lasts only as long as the process. */
@@ -42,15 +44,19 @@ interface State {
    * members saw the base before this one first started.
    */
   bases: (readonly [index: LogIndex, uptimeMs: number])[];
+  /** The cluster is named, since a forced start or a salvage begins another in this directory. */
+  claim?: { readonly cluster: string; readonly rule: ClaimRule };
+  fence?: { readonly url: string; readonly cluster: string; readonly reason: string } | undefined;
 }
 
 /**
  * Keeps what a member knows of the archive across restarts: where it is, the proof of which
- * timeline is its own, and the ages of the bases. Ages are measured in uptime, which nobody can set
- * wrongly.
+ * timeline is its own, what it has seen of the owner, and the ages of the bases. Ages are measured
+ * in uptime, which nobody can set wrongly.
  *
  * The file has a line with a checksum, and a line of JSON. It changes with each segment, so it is
- * overwritten in place and never synced. An old or lost state only makes retention keep more.
+ * overwritten in place and never synced. With an old or lost state, retention keeps more, and the
+ * member learns of the owner from the archive and from the other members.
  */
 export class StateFile {
   readonly #options: StateFileOptions;
@@ -116,6 +122,32 @@ export class StateFile {
     this.#saveDueMs = 0;
   }
 
+  claimRuleOf(identity: ClusterIdentity): ClaimRule | undefined {
+    const { claim } = this.#state;
+    return claim?.cluster === clusterKey(identity) ? claim.rule : undefined;
+  }
+
+  /** Records the rule, unless a stricter one holds. */
+  limitClaim(identity: ClusterIdentity, rule: ClaimRule): void {
+    const known = this.claimRuleOf(identity);
+    if (rule === "whenStill" || known === "never" || known === rule) return;
+    this.#state.claim = { cluster: clusterKey(identity), rule };
+    this.#saveDueMs = 0;
+  }
+
+  fenceOf(identity: ClusterIdentity, url: string): string | undefined {
+    const { fence } = this.#state;
+    return fence?.url === url && fence.cluster === clusterKey(identity) ? fence.reason : undefined;
+  }
+
+  /** @param reason undefined if the cluster is not fenced */
+  noteFence(identity: ClusterIdentity, url: string, reason: string | undefined): void {
+    if (reason === this.fenceOf(identity, url)) return;
+    const cluster = clusterKey(identity);
+    this.#state.fence = reason === undefined ? undefined : { url, cluster, reason };
+    this.#saveDueMs = 0;
+  }
+
   /** Advances the uptime, and saves the state if that is due. Call it about once a second. */
   tick(): void {
     const { clock, retentionMs } = this.#options;
@@ -162,7 +194,8 @@ export class StateFile {
   async #saveIfDue(): Promise<void> {
     const { clock, stateFile, retentionMs } = this.#options;
     const isDue = this.#saving === undefined && clock.nowMs() >= this.#saveDueMs;
-    if (!isDue || stateFile === undefined || !(this.#state.url ?? this.#state.end)) return;
+    const { url, end, claim, fence } = this.#state;
+    if (!isDue || stateFile === undefined || !(url ?? end ?? claim ?? fence)) return;
     this.#saveDueMs = clock.nowMs() + Math.min(backupLimits.stateSaveIntervalMs, retentionMs / 10);
     this.#saving = this.#write(stateFile).catch((error: unknown) => this.#warn("save", error));
     await this.#saving;
@@ -184,6 +217,10 @@ export class StateFile {
     if (!this.#isFailing) logger.warn(message, fields);
     this.#isFailing = verb === "save";
   }
+}
+
+function clusterKey({ id, jump }: ClusterIdentity): string {
+  return `${id}-${jump}`;
 }
 
 /**

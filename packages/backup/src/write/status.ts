@@ -5,9 +5,10 @@ import type { RetentionResult } from "./retention.ts";
 import type { BackupLogger } from "./source.ts";
 
 /**
- * The archiver's concurrent jobs. "log" uploads segments, and "maintenance" audits and takes bases.
+ * The archiver's concurrent jobs. "log" uploads segments, "maintenance" audits and takes bases, and
+ * "owner" checks and renews the owner record.
  */
-type Job = "log" | "maintenance" | "retention";
+type Job = "log" | "maintenance" | "retention" | "owner";
 
 interface Failure {
   readonly error: unknown;
@@ -42,8 +43,8 @@ export class BackupStatus {
   get lastError(): string | undefined {
     const failure = this.#failures.get("log") ?? this.#failures.get("maintenance");
     if (failure !== undefined) return this.#messageOf(failure.error);
-    const ofRetention = this.#failures.get("retention");
-    return this.#loss ?? (ofRetention && this.#messageOf(ofRetention.error));
+    const minor = this.#failures.get("retention") ?? this.#failures.get("owner");
+    return this.#loss ?? (minor && this.#messageOf(minor.error));
   }
 
   /** Records that this revision can be restored, which also ends any earlier loss. */

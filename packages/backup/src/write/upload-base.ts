@@ -67,9 +67,8 @@ export async function uploadBase(
       names.push(name);
       for (const { length } of chunks) sizeBytes += length;
     }
-    const origin = { rules: source.rules, parent: source.parent?.() };
     const content = { fingerprint: fingerprintOf(entry), parts: names.length, sizeBytes };
-    manifest = { mark, ...content, ...origin, targetClock, openMs };
+    manifest = { mark, ...content, rules: source.rules, targetClock, openMs };
   } catch (error) {
     // The uploaded parts are removed, so that repeated failures don't fill up the target.
     throw await cleanUpAfter(error, async () => {

@@ -28,6 +28,7 @@ import { put } from "./kv/put.ts";
 import { txn } from "./kv/txn.ts";
 import { lease } from "./lease.ts";
 import { alarm } from "./maintenance/alarm.ts";
+import { backupClaim } from "./maintenance/backup-claim.ts";
 import { defrag } from "./maintenance/defrag.ts";
 import { snapshotRestore, snapshotStatus } from "./maintenance/snapshot-offline.ts";
 import { snapshotSave } from "./maintenance/snapshot-save.ts";
@@ -96,6 +97,7 @@ export const kvorumctl: Tool<CtlContext> = {
     downgrade,
     user,
     role,
+    { name: "backup", summary: "Manages the continuous backup", verbs: [backupClaim] },
     {
       name: "snapshot",
       summary: "Manages etcd node snapshots",

@@ -5,6 +5,7 @@ import {
   type OpenedRaftLog,
 } from "../replication/consensus/log/open-raft-log.ts";
 import type { ClusterMember } from "../shared/cluster/cluster-member.ts";
+import type { InitialCluster } from "../shared/config/initial-cluster.ts";
 import { checkNotBootstrapped } from "./check-bootstrapped.ts";
 import { findExistingCluster } from "./existing-cluster.ts";
 import { joinOrFound } from "./join/join-or-found.ts";
@@ -32,17 +33,18 @@ export async function beginLog(options: MemberOptions, dataDir: DataDir): Promis
   const { fs, joinUrls, watchBackup, restoresFromBackup } = options;
   // The disk may have no space for a second restore beside one that was cut off.
   await abandonRestore({ fs, dataDir });
-  const search = async (peerUrls: readonly string[]) => {
-    const log = await joinOrFound(options, { dataDir, peerUrls });
+  const search = async (members: InitialCluster) => {
+    const log = await joinOrFound(options, { dataDir, members });
     return { log, remotes: [] };
   };
-  if (joinUrls) return search(options.advertisePeerUrls);
+  if (joinUrls) return search(new Map([[options.name, options.advertisePeerUrls]]));
   const isNew = options.initialClusterState === "new";
   const members = isNew || restoresFromBackup ? await options.initialCluster() : undefined;
-  if (watchBackup && members?.size === 1) return search(members.get(options.name)!);
+  if (watchBackup && members?.size === 1) return search(members);
   if (isNew && restoresFromBackup) throw new Error(RESTORE_NEEDS_JOIN);
   const walDir = dataDir.walDirectory;
   if (isNew && members) {
+    if (watchBackup) return search(members);
     await checkNotBootstrapped(options, members);
     return { log: await createRaftLog(options, { walDir, members }), remotes: [] };
   }

@@ -11,7 +11,14 @@
 //   forced start   writes the entry into the WAL
 //   salvage        writes the result into the new store
 import type { raftinternalpb } from "@kvorum/api";
-import { bigintToBytes, type FileSystem, type MainRevision, utf8, utf8Text } from "@kvorum/base";
+import {
+  bigintToBytes,
+  type FileSystem,
+  type LogIndex,
+  type MainRevision,
+  utf8,
+  utf8Text,
+} from "@kvorum/base";
 import { storedNumber } from "@kvorum/mvcc";
 import { type DataDirPaths, memberPath } from "./data-dir-paths.ts";
 import { StorageError } from "./storage-error.ts";
@@ -92,6 +99,8 @@ export interface JumpMark {
   readonly restoredRevision: MainRevision;
   /** What the restoring tool's clock showed; 0 in a mark of 0.6.0. */
   readonly restoredAtMs: number;
+  /** After a restore at a start, the index at which its store is placed. */
+  readonly index?: LogIndex;
 }
 
 interface MarkLocation {
@@ -104,7 +113,8 @@ interface MarkLocation {
  * another cluster, and a repair keeps it.
  */
 export async function writeJumpMark({ fs, dataDir }: MarkLocation, mark: JumpMark) {
-  const text = `${mark.restoredRevision} ${Math.max(0, Math.floor(mark.restoredAtMs))}\n`;
+  const { restoredRevision, restoredAtMs, index = [] } = mark;
+  const text = `${[restoredRevision, Math.max(0, Math.floor(restoredAtMs))].concat(index).join(" ")}\n`;
   await fs.writeFile(memberPath(dataDir, "jumping"), utf8(text));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
@@ -114,8 +124,10 @@ export async function readJumpMark({ fs, dataDir }: MarkLocation): Promise<JumpM
   const path = memberPath(dataDir, "jumping");
   if ((await fs.stat(path)) === undefined) return { restoredRevision: 0, restoredAtMs: 0 };
   const text = utf8Text(await fs.readFile(path));
-  const [, revision, timeMs = 0] = /^([1-9]\d{0,15})(?: (\d{1,16}))?\n$/.exec(text) ?? [];
-  if (revision) return { restoredRevision: Number(revision), restoredAtMs: Number(timeMs) };
+  const [, revision, timeMs = 0, index] =
+    /^([1-9]\d{0,15})(?: (\d{1,16}))?(?: (\d{1,16}))?\n$/.exec(text) ?? [];
+  const mark = { restoredRevision: Number(revision), restoredAtMs: Number(timeMs) };
+  if (revision) return index === undefined ? mark : { ...mark, index: Number(index) };
   const message = `${path} holds no revision, but ${JSON.stringify(text)}: restore the member again`;
   throw new StorageError("CORRUPT", message, { path });
 }

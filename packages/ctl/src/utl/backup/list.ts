@@ -3,6 +3,9 @@ import {
   clockStepText,
   type Listing,
   listArchive,
+  type Owner,
+  ownerText,
+  restoreText,
   timeText,
   type WindowSummary,
 } from "@kvorum/backup";
@@ -36,7 +39,7 @@ export const backupList = utlVerb({
     for (const step of clockSteps) consoleWarning(io, clockStepText(step));
     // An old timeline in cold storage is no fault, as long as there is one that can be read.
     const canRead = summaries.some(({ problem }) => problem === undefined);
-    const problems: string[] = [];
+    const problems = listing.ownerProblem ? [listing.ownerProblem.message] : [];
     for (const { timeline, problem } of summaries) {
       if (problem?.code === "UNREADABLE" && canRead) {
         consoleWarning(io, `timeline ${timeline} can't be read: ${problem.message}`);
@@ -70,15 +73,44 @@ export function clockStepFields(steps: readonly ClockStep[]) {
   return steps.length === 0 ? {} : { clockSteps };
 }
 
-function asJson({ summaries, clockSteps }: Listing): string {
-  return JSON.stringify({ windows: summaries.map(fieldsOf), ...clockStepFields(clockSteps) });
+function asJson({ summaries, clockSteps, owner }: Listing): string {
+  const windows = summaries.map(fieldsOf);
+  return JSON.stringify({
+    windows,
+    ...clockStepFields(clockSteps),
+    ...(owner && ownerFields(owner)),
+  });
 }
 
-function asTable({ summaries }: Listing): string {
+function ownerFields({ cluster, signer, timeMs, isReleased, timeline, restores }: Owner) {
+  return {
+    owner: { clusterId: cluster.id, signer, lastSign: timeText(timeMs), isReleased, timeline },
+    restores: restores.map(({ timeline, revision, stateTimeMs, timeMs }) => ({
+      timeline,
+      revision,
+      stateTime: stateTimeMs === null ? null : timeText(stateTimeMs),
+      time: timeText(timeMs),
+    })),
+  };
+}
+
+/** A member without a lasting disk is restored at each start, so the table shows only the last. */
+const RESTORES_SHOWN = 5;
+
+function ownerLines(owner: Owner): string[] {
+  const { timeline, isReleased, timeMs, restores } = owner;
+  const sign = `${isReleased ? "released the archive" : "last gave a sign of life"} at ${timeText(timeMs)}`;
+  return [
+    `The owner is ${ownerText(owner)}, with timeline ${timeline ?? "unknown"}. It ${sign}.`,
+    ...restores.slice(-RESTORES_SHOWN).map((each) => `In ${each.timeline}, ${restoreText(each)}.`),
+  ];
+}
+
+function asTable({ summaries, owner }: Listing): string {
   const head = ["timeline", "first revision", "first time", "last revision", "last time", "bases"];
   const rows = summaries.map((summary) => {
     const { problem: _, ...fields } = fieldsOf(summary);
     return Object.values(fields).map((value) => String(value ?? "unknown"));
   });
-  return drawTable({ head, rows });
+  return [drawTable({ head, rows }), ...(owner ? ownerLines(owner) : [])].join("\n");
 }

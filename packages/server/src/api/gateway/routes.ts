@@ -80,6 +80,7 @@ const PATHS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     "diagnostics/revisionat": "RevisionAt",
     "diagnostics/engine": "Engine",
     "diagnostics/selfcheck": "SelfCheck",
+    "diagnostics/claimbackup": "ClaimBackup",
   },
 };
 

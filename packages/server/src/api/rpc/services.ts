@@ -270,6 +270,7 @@ function serve(
     standing: {
       isLearner: () => consensus.node.isLearner,
       hasLeader: () => consensus.node.leader !== 0n,
+      fence: () => member.phase.fence,
       openStreams,
     },
   });

@@ -1,18 +1,11 @@
 import type { joinpb } from "@kvorum/api";
-import {
-  hexId,
-  type MainRevision,
-  type MemberId,
-  messageOf,
-  pause,
-  rethrowInvariant,
-} from "@kvorum/base";
+import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.ts";
 import { lookAt, type Sighting } from "../../replication/membership/join/look-at.ts";
 import { joinTiming } from "../../replication/membership/join/waiting.ts";
 import type { MemberOptions } from "../member-options.ts";
-import type { BackupWatch } from "./backup-watch.ts";
+import type { BackupWatch, Staged } from "./backup-watch.ts";
 import type { EmptyDirectory } from "./empty-directory.ts";
 import { Joiner } from "./joiner.ts";
 import { type Founding, mayFound, type Wait, wait } from "./may-found.ts";
@@ -23,14 +16,18 @@ export interface SearchParts {
   readonly directory: EmptyDirectory;
   /** Undefined without --backup-url. */
   readonly backup: BackupWatch | undefined;
+  /** The peer URLs of the other members, if --initial-cluster founds a cluster of several. */
+  readonly cofounderUrls: readonly string[];
 }
 
 type Step =
   | Wait
   | { readonly kind: "found"; readonly founderUrls: string[] }
-  | { readonly kind: "restore"; readonly founderUrls: string[]; readonly revision: MainRevision }
+  | ({ readonly kind: "restore"; readonly founderUrls: string[] } & Staged)
   | { readonly kind: "join"; readonly admission: joinpb.Admission };
 type Running = joinpb.Running & Pick<Sighting, "url" | "address">;
+
+const STATIC_RESTORE = ". For a restore, all members need --join in place of --initial-cluster";
 
 const STATE_EXISTING =
   '--initial-cluster-state is "existing". Start a member that has data, or mount the volume of its ' +
@@ -82,7 +79,7 @@ export class ClusterSearch {
     phase.enter("searching");
     onEmpty?.(this.#joiner);
     for (;;) {
-      const step = await (joinUrls ? this.#tryListed(joinUrls) : this.#tryAlone());
+      const step = await (joinUrls ? this.#tryListed(joinUrls) : this.#tryStatic());
       signal?.throwIfAborted();
       if (step.kind !== "wait") return step;
       phase.enter("searching", step.reason);
@@ -96,19 +93,50 @@ export class ClusterSearch {
     return this.#parts.backup?.objection ?? (isExisting ? STATE_EXISTING : undefined);
   }
 
-  /** A sole member may have been given further members, which still have the data. */
-  async #tryAlone(): Promise<Step> {
-    await this.#parts.backup?.look();
+  async #tryStatic(): Promise<Step> {
+    const { backup, cofounderUrls } = this.#parts;
+    await backup?.look();
+    if (cofounderUrls.length > 0) return this.#tryWithCofounders();
+    // A sole member may have been given further members, which still have the data.
     const [caller] = this.#joiner.callers;
-    if (caller === undefined) return this.#found({ founderUrls: [], objection: this.#objection() });
+    if (caller === undefined)
+      return this.#found({ founderUrls: [], objection: undefined, dissent: undefined });
     const call = `${caller.peerUrls[0]} of cluster ${hexId(caller.clusterId)} calls this member`;
     return wait(`${call}: give all members --join, or stop that one`);
   }
 
+  /** The archive is no obstacle if the other members have begun it, and this one comes late. */
+  async #tryWithCofounders(): Promise<Step> {
+    const { peerClient, signal } = this.#options;
+    const timeoutMs = joinTiming.presenceMs(this.#options);
+    const ask = async (url: string) => {
+      const [sightings, standing] = await Promise.all([
+        lookAt(this.#options, url),
+        // A member that is empty or down has no standing.
+        peerClient.getBackupStanding({ url, timeoutMs, signal }).catch(rethrowInvariant),
+      ]);
+      const seesArchive = sightings.some(
+        ({ state }) => state.$case === "empty" && state.value.archiveView !== "",
+      );
+      return { url, seesArchive, isOwner: typeof standing === "object" && standing.isOwner };
+    };
+    const others = await Promise.all(this.#parts.cofounderUrls.map(ask));
+    const witness = others.find(({ seesArchive }) => seesArchive);
+    const objection =
+      this.#objection() ?? (witness && `${witness.url} sees the backup of a cluster`);
+    const mayBegin = objection === undefined || others.some(({ isOwner }) => isOwner);
+    return mayBegin ? { kind: "found", founderUrls: [] } : wait(`${objection}${STATIC_RESTORE}`);
+  }
+
   /** For the member that has proven that no other has data. */
-  #found({ founderUrls, objection }: Omit<Exclude<Founding, Wait>, "kind">): Step {
-    const revision = this.#parts.backup?.stage();
-    if (revision !== undefined) return { kind: "restore", founderUrls, revision };
+  async #found(founding: Omit<Exclude<Founding, Wait>, "kind">): Promise<Step> {
+    const { founderUrls, objection, dissent } = founding;
+    const { backup, directory } = this.#parts;
+    if (dissent !== undefined && this.#options.restoresFromBackup) return wait(dissent);
+    // A volume that has just been mounted must not be fenced.
+    await directory.check();
+    const staged = await backup?.restore();
+    if (staged !== undefined) return { kind: "restore", founderUrls, ...staged };
     const reason = this.#objection() ?? objection;
     return reason === undefined ? { kind: "found", founderUrls } : wait(reason);
   }

@@ -4,6 +4,7 @@ import { joinTiming } from "../../replication/membership/join/waiting.ts";
 import type { Caller, EmptyMember } from "../../replication/peer/http/handlers/join-handlers.ts";
 import { peerLimits } from "../../replication/peer/limits.ts";
 import type { MemberOptions } from "../member-options.ts";
+import type { BackupWatch } from "./backup-watch.ts";
 import type { EmptyDirectory } from "./empty-directory.ts";
 
 type Options = Pick<
@@ -22,6 +23,7 @@ type Options = Pick<
   /** Why the member takes no part in an empty cluster; undefined if it would. */
   readonly objection: () => string | undefined;
   readonly directory: EmptyDirectory;
+  readonly backup: Pick<BackupWatch, "sight"> | undefined;
 };
 
 /** A member that has neither a WAL nor a store, as the other members see it. */
@@ -59,12 +61,14 @@ export class Joiner implements EmptyMember {
   }
 
   async presence(localAddress: string): Promise<joinpb.Presence> {
-    const { clock, joinUrls = [], objection, directory } = this.#options;
+    const { clock, joinUrls = [], objection, directory, backup } = this.#options;
     // The cluster removes a member that says this, so it must be true now.
     await directory.check();
     const quietMs = Math.floor(clock.nowMs() - this.#calledMs);
     const own = { request: this.#request, listedUrls: [...joinUrls], objection: objection() ?? "" };
-    return { state: { $case: "empty", value: { ...own, quietMs, localAddress } } };
+    const { hasLooked = true, view: archiveView = "" } = backup?.sight ?? {};
+    const value = { ...own, quietMs, localAddress, isLooking: !hasLooked, archiveView };
+    return { state: { $case: "empty", value } };
   }
 
   called(caller: Caller): void {

@@ -14,7 +14,13 @@ function decide(list: List, tokens: readonly string[] = []) {
     const own = { id: BigInt(member), peerUrls: [`http://10.0.0.${member}:2380`] };
     const request = joinpb.JoinRequest.create({ ...own, clusterToken: tokens[member - 1] ?? "" });
     const localAddress = `10.0.0.${member}:2380`;
-    const value = { request, listedUrls, quietMs: 10, localAddress, objection: "", ...changes };
+    const value = joinpb.Empty.create({
+      request,
+      listedUrls,
+      quietMs: 10,
+      localAddress,
+      ...changes,
+    });
     return { url, address, state: { $case: "empty", value } };
   };
   const sightings = Object.values(list).map((responses, i) =>

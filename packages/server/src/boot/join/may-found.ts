@@ -15,6 +15,8 @@ export type Founding =
       readonly founderUrls: string[];
       /** Why the cluster must not begin empty, as a listed member says; undefined if it may. */
       readonly objection: string | undefined;
+      /** Why this member must not restore the archive that it sees; undefined if it may. */
+      readonly dissent: string | undefined;
     };
 
 /** A listed URL, and the one empty member that has responded there. */
@@ -60,7 +62,19 @@ export function mayFound(
   }
   // A member may be listed with several of its URLs.
   const founderUrls = new Set(listed.flatMap(({ request }) => request?.peerUrls[0] ?? []));
-  return { kind: "found", founderUrls: [...founderUrls], objection };
+  return { kind: "found", founderUrls: [...founderUrls], objection, dissent: dissentOf(listed) };
+}
+
+/** Members may see different directories at one URL, and the founder's may be the outdated one. */
+function dissentOf([own, ...others]: readonly Listed[]): string | undefined {
+  const looking = others.find(({ isLooking }) => isLooking);
+  if (looking !== undefined) return `${looking.url} is looking for its backup`;
+  const other = others.find(({ archiveView }) => archiveView && archiveView !== own!.archiveView);
+  if (other === undefined || own!.archiveView === "") return undefined;
+  return (
+    `the backup is not restored: this member sees it end with ${own!.archiveView}, but ` +
+    `${other.url} with ${other.archiveView}. Give all members the same --backup-url and volume`
+  );
 }
 
 export function wait(reason: string): Wait {

@@ -11,7 +11,7 @@ import { placeRestored, stagedPath } from "./place-restored.ts";
 
 const SELF = { id: 7n, name: "default", peerUrls: ["http://a"], isLearner: false, clientUrls: [] };
 const CLUSTER: NewCluster = { id: 9n, self: SELF.id, members: [SELF] };
-const RESTORED = { cluster: CLUSTER, revision: 1, founderUrls: [], wallMs: 0 };
+const RESTORED = { cluster: CLUSTER, revision: 1, index: 1, founderUrls: [], wallMs: 0 };
 const RECORD = { bucket: "meta", key: utf8("restored"), value: utf8("yes") } as const;
 
 function optionsOf(fs: FileSystem) {

@@ -7,7 +7,7 @@
 // engine that is not persistent it is a snapshot file, from which each start rebuilds the store.
 // Until the WAL exists the member is empty, and after a kill it looks for its cluster anew.
 import { join } from "node:path";
-import type { FileSystem, MainRevision } from "@kvorum/base";
+import type { FileSystem, LogIndex } from "@kvorum/base";
 import {
   type DataDirPaths,
   FILES_OF_HISTORY,
@@ -15,27 +15,24 @@ import {
   SNAP_FILES,
 } from "../../data-dir/data-dir-paths.ts";
 import { writeJoinNote } from "../../data-dir/join-note.ts";
-import { writeJumpMark } from "../../data-dir/revision-jump.ts";
+import { readJumpMark, writeJumpMark } from "../../data-dir/revision-jump.ts";
 import type { NewCluster } from "../../data-dir/snapshot/restore-options.ts";
 import { writeLog } from "../../data-dir/snapshot/restore-snapshot.ts";
 import { receivedDatabasePath } from "../../data-dir/stores/received-marks.ts";
 import { StagedStore } from "../../data-dir/stores/staged-store.ts";
+import type { Staged } from "./backup-watch.ts";
 
 interface Location {
   readonly fs: FileSystem;
   readonly dataDir: DataDirPaths;
 }
 
-interface Restored {
+interface Restored extends Staged {
   /** It has one member. */
   readonly cluster: NewCluster;
-  readonly revision: MainRevision;
   readonly founderUrls: string[];
   readonly wallMs: number;
 }
-
-/** The index of the restored state: that of the entry which adds the one member. */
-export const RESTORED_INDEX = 1;
 
 /** Where the state waits, as a store's directory or as a snapshot file. Each start removes it. */
 export function stagedPath({ snapDirectory }: DataDirPaths): string {
@@ -44,21 +41,21 @@ export function stagedPath({ snapDirectory }: DataDirPaths): string {
 
 export async function placeRestored(location: Location, restored: Restored): Promise<void> {
   const { fs, dataDir } = location;
-  const { cluster, revision, founderUrls, wallMs } = restored;
+  const { cluster, revision, index, founderUrls, wallMs } = restored;
   await removeRestored(location);
   for (const name of FILES_OF_HISTORY) await removeIfThere(fs, join(dataDir.memberDirectory, name));
-  await writeJumpMark(location, { restoredRevision: revision, restoredAtMs: wallMs });
+  await writeJumpMark(location, { restoredRevision: revision, restoredAtMs: wallMs, index });
   if (founderUrls.length > 0) await writeJoinNote(location, { founderUrls });
   const staged = stagedPath(dataDir);
   if ((await fs.stat(staged))?.isDirectory) {
-    const store = restoredStore(location);
+    const store = restoredStore(location, index);
     await fs.rename(staged, store.directory);
     await store.markComplete();
   } else {
-    await fs.rename(staged, receivedDatabasePath(dataDir, RESTORED_INDEX));
+    await fs.rename(staged, receivedDatabasePath(dataDir, index));
     await fs.syncDirectory(dataDir.snapDirectory);
   }
-  await writeLog(location, dataDir, cluster);
+  await writeLog(location, dataDir, { ...cluster, index });
 }
 
 /** Removes what a restore has left. The member must have no WAL. */
@@ -67,16 +64,17 @@ export async function abandonRestore(location: Location): Promise<void> {
   await removeRestored(location);
 }
 
-function restoredStore(location: Location): StagedStore {
-  return StagedStore.for(location, "restore", RESTORED_INDEX);
+function restoredStore(location: Location, index: LogIndex): StagedStore {
+  return StagedStore.for(location, "restore", index);
 }
 
 async function removeRestored(location: Location): Promise<void> {
   const { fs, dataDir } = location;
   const mark = memberPath(dataDir, "jumping");
   if ((await fs.stat(mark)) === undefined) return;
-  await removeIfThere(fs, receivedDatabasePath(dataDir, RESTORED_INDEX));
-  await restoredStore(location).abandon();
+  const { index = 1 } = await readJumpMark(location);
+  await removeIfThere(fs, receivedDatabasePath(dataDir, index));
+  await restoredStore(location, index).abandon();
   // Without the mark, a start would take that store for the member's data.
   await fs.syncDirectory(dataDir.memberDirectory);
   await fs.remove(mark);

@@ -207,14 +207,15 @@ export function foundingPuts(cluster: NewCluster, raisedTo: number | undefined):
 /**
  * The log and .snap file of a cluster that has just been founded and has committed its members. The
  * log appears whole or not at all: without its snapshot record it would be an empty cluster's.
+ * @param cluster with an `index`, the log has no entries, and begins with a snapshot there
  */
 export async function writeLog(
   { fs }: Pick<RestoreOptions, "fs">,
   { walDirectory, snapDirectory }: DataDirPaths,
-  cluster: NewCluster,
+  cluster: NewCluster & { readonly index?: LogIndex },
 ): Promise<void> {
-  const { members } = cluster;
-  const entries = members.map(
+  const { members, index = lastIndex(cluster) } = cluster;
+  const entries = (cluster.index === undefined ? members : []).map(
     (member, i): Entry => ({
       term: FOUNDING_TERM,
       index: i + 1,
@@ -226,7 +227,6 @@ export async function writeLog(
       }),
     }),
   );
-  const index = lastIndex(cluster);
   const snapshot = { index, term: FOUNDING_TERM, confState: confStateOf(cluster) };
   const hardState = { term: FOUNDING_TERM, vote: members[0]!.id, commit: index };
   await new SnapStore({ fs, directory: snapDirectory }).save({ ...snapshot, members });

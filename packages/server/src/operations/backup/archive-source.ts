@@ -119,7 +119,8 @@ async function examine(
     return { window, base, index: base.index, membership: undefined };
   }
   const { index, membership } = await firstKnownMembership(context);
-  const proposal = await proposalFrom(archive, window, index);
+  // The WAL has no entry at its base, where a restored cluster's begins.
+  const proposal = await proposalFrom(archive, window, Math.max(index, wal.base.index + 1));
   if (proposal === undefined) {
     throw new RepairError(
       "UNSUITABLE",

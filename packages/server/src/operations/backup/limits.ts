@@ -14,6 +14,10 @@ export const memberBackupLimits = {
   freeBytesMin: 512 * MIB,
   /** The limit on the backlog of a member whose WAL is in memory. */
   ephemeralBacklogBytesMax: 64 * MIB,
+  /** How long `check cluster` waits for a member to read the owner record again. */
+  reportWaitMs: 1_000,
+  /** For this long after a restore, each start of a member logs it. */
+  restoreNewsMs: 24 * 3_600_000,
 } as const;
 
 /** For an empty member that looks at its backup. */
@@ -23,7 +27,10 @@ export const archiveWatchLimits = {
   lookIntervalMsMax: 8_000,
   /** No cluster is founded on the result of an older look. */
   freshMs: 15_000,
-  /** An archive is restored once it has not grown for this long. Source: five uploads' intervals. */
+  /**
+   * An archive without an owner is restored once it has not grown for this long.
+   * Source: five uploads' intervals.
+   */
   stillMs: 5_000,
   /** The same once it was seen to grow, since the writes of a quiet cluster are further apart. */
   stillAfterGrowthMs: 20_000,

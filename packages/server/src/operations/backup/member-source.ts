@@ -6,7 +6,8 @@ import type {
   BackupSource,
   BackupStanding,
   BaseStream,
-  TimelineEnd,
+  ClusterIdentity,
+  ProvenEnd,
 } from "@kvorum/backup";
 import {
   equalBytes,
@@ -18,6 +19,7 @@ import {
 import { buildName, thisBuild } from "@kvorum/base/node";
 import { checkedView, type Store } from "@kvorum/mvcc";
 import { type Entry, EntryType } from "@kvorum/raft";
+import type { MemberOptions } from "../../boot/member-options.ts";
 import type { MemberParts } from "../../boot/open-member.ts";
 import { endWith } from "../../data-dir/snapshot/end-with.ts";
 import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.ts";
@@ -27,10 +29,12 @@ import { listSegments } from "../../data-dir/wal/read-wal.ts";
 import type { Consensus } from "../../replication/consensus/consensus.ts";
 import type { PeerLink } from "../../replication/link/peer-link.ts";
 import { minLeaseTtlSecondsOf } from "../../shared/timing.ts";
+import type { BackupCalls } from "../diagnostics/diagnostics-service.ts";
 import type { RevisionTimes } from "../diagnostics/times/revision-times.ts";
 import { AppliedEntries } from "./applied-entries.ts";
+import { beganWithData, contradicts, identityOf } from "./cluster-identity.ts";
 import { memberBackupLimits } from "./limits.ts";
-import { readParent } from "./timeline-parent.ts";
+import { type RestoreRecord, readRestore } from "./restore-record.ts";
 import { withoutSecrets } from "./without-secrets.ts";
 
 const NO_DATA = new Uint8Array(0);
@@ -49,10 +53,17 @@ export interface BackedUpMember {
 export interface EntryObserver {
   /** Called just before each entry is applied. */
   onEntry(entry: Entry): void;
-  /** What the member tells its peers of its backup. */
-  standing?(): BackupStanding;
-  /** Called when the member stops: after the last client's call, and while it may still lead. */
+  readonly control?: BackupControl;
+  /** Called when the member stops: after the last client's call, and while it may still lead. If it rejects, the member still closes, and its stop then rejects too. */
   stop(): Promise<void>;
+}
+
+/** What a member uses of its backup. */
+export interface BackupControl extends BackupCalls {
+  /** What the member tells its peers. */
+  standing(): BackupStanding;
+  /** As `Fence.admit`. */
+  admit(onFence: (reason: string | undefined) => void): Promise<void>;
 }
 
 /**
@@ -61,6 +72,7 @@ export interface EntryObserver {
  */
 export class MemberSource implements BackupSource {
   readonly rules: ApplyRules;
+  readonly signer: string;
   readonly #member: BackedUpMember;
   readonly #parts: MemberParts;
   readonly #backlogBytesMax: number;
@@ -84,6 +96,7 @@ export class MemberSource implements BackupSource {
       ? Math.min(backlogBytesMax, memberBackupLimits.ephemeralBacklogBytesMax)
       : backlogBytesMax;
     this.#entries = new AppliedEntries({ fs: options.fs, directory: disk.dataDir.walDirectory });
+    this.signer = signerOf(options);
     this.rules = {
       release: buildName(thisBuild()),
       minLeaseTtlSeconds: minLeaseTtlSecondsOf(options),
@@ -132,9 +145,25 @@ export class MemberSource implements BackupSource {
     return this.#entries.isForcedAfter(index);
   }
 
-  parent(): TimelineEnd | undefined {
+  restore(): RestoreRecord | undefined {
     const { opened, cluster } = this.#parts;
-    return readParent((bucket, key) => opened.buffered.get(bucket, key), cluster.id);
+    return readRestore((bucket, key) => opened.buffered.get(bucket, key), cluster.id);
+  }
+
+  restoredEnd(): ProvenEnd | undefined {
+    return this.restore()?.end;
+  }
+
+  identity(): ClusterIdentity | undefined {
+    return identityOf(this.#parts);
+  }
+
+  contradicts(history: string): boolean {
+    return contradicts(this.#parts, history);
+  }
+
+  beganWithData(): boolean {
+    return beganWithData(this.#parts);
   }
 
   async retain(index: LogIndex): Promise<void> {
@@ -213,6 +242,11 @@ export class MemberSource implements BackupSource {
     const state = this.applied();
     if (state !== undefined) passed.push(state);
   }
+}
+
+/** As `OwnerRecord.signer`. */
+export function signerOf(options: Pick<MemberOptions, "name" | "advertisePeerUrls">): string {
+  return `${options.name} at ${options.advertisePeerUrls.join()}`;
 }
 
 function isProposal({ type, data }: Entry): boolean {

@@ -1,10 +1,7 @@
-import { Archive, Archiver, type BackupPeers, openTarget, readKeyFile } from "@kvorum/backup";
+import { Archive, type Archiver, openTarget, type Restore, readKeyFile } from "@kvorum/backup";
 import { goDuration, messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
 import type { MemberOptions } from "../../boot/member-options.ts";
-import type { MemberParts } from "../../boot/open-member.ts";
-import { memberPath } from "../../data-dir/data-dir-paths.ts";
-import type { PeerLink } from "../../replication/link/peer-link.ts";
 import type { BackupConfig } from "../../shared/config/backup-config.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { MetricFamily, MetricType } from "../../shared/observe/metric-family.ts";
@@ -12,7 +9,8 @@ import { StartError } from "../../shared/start-error.ts";
 import type { RepairSource } from "../repair/sources/source.ts";
 import { archiveSource } from "./archive-source.ts";
 import { ArchiveWatch } from "./archive-watch.ts";
-import { type BackedUpMember, MemberSource } from "./member-source.ts";
+import { MemberBackup } from "./member-backup.ts";
+import type { BackedUpMember } from "./member-source.ts";
 
 /** Continuous backup of a node. */
 export interface NodeBackup {
@@ -31,7 +29,7 @@ export interface NodeBackup {
  * @throws StartError
  */
 export async function openBackup(config: BackupConfig, logger: Logger): Promise<NodeBackup> {
-  const { keyFile, retentionMs, backlogBytesMax } = config;
+  const { keyFile } = config;
   const refuse = (cause: unknown): never => {
     throw new StartError("failed to set up the backup", messageOf(cause), { cause });
   };
@@ -45,9 +43,12 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
       "retry-after": goDuration(delayMs),
     });
   const retrying = new Archive({ target, key, clock: nodeClock, onRetry });
-  let running: Archiver | undefined;
+  let running: MemberBackup | undefined;
   return {
-    families: backupFamilies(() => running),
+    families: backupFamilies(
+      () => running?.archiver,
+      () => running?.restore,
+    ),
     repairSource: archiveSource(retrying),
     founding: {
       watchBackup: (options, place) =>
@@ -56,41 +57,11 @@ export async function openBackup(config: BackupConfig, logger: Logger): Promise<
     },
     attach: (member) =>
       member.observe((parts, link) => {
-        const source = new MemberSource(member, parts, backlogBytesMax);
-        const stateFile = stateFileOf(parts);
-        const peers = peersOf(member, parts, link);
-        const options = { archive, source, peers, stateFile, logger, retentionMs };
-        const archiver = new Archiver({ ...options, clock: nodeClock });
-        running = archiver;
-        return {
-          onEntry: (entry) => source.onEntry(entry),
-          standing: () => archiver.standing,
-          stop: () => archiver.stop().finally(() => target.close()),
-        };
+        running = new MemberBackup({ ...config, archive, member, parts, link });
+        const { observer } = running;
+        return { ...observer, stop: () => observer.stop().finally(() => target.close()) };
       }),
   };
-}
-
-/** The other members, as the archiver sees them. */
-export function peersOf(
-  { id: ownId, consensus }: BackedUpMember,
-  { cluster }: MemberParts,
-  link: PeerLink,
-): BackupPeers {
-  return {
-    ownId,
-    ids: () => cluster.members().flatMap(({ id }) => (id === ownId ? [] : [id])),
-    followed() {
-      const { leader, term } = consensus.node;
-      return leader === 0n || leader === ownId ? undefined : { leader, term };
-    },
-    ask: (id) => link.backupStandingOf(id),
-  };
-}
-
-function stateFileOf({ options: { fs, isEphemeral }, disk: { dataDir } }: MemberParts) {
-  const path = memberPath(dataDir, "backupState");
-  return isEphemeral ? undefined : { fs, path, isStale: !dataDir.hasWal };
 }
 
 /** What the metrics read from an `Archiver`. */
@@ -99,10 +70,11 @@ interface ArchiverState extends Pick<Archiver, "lagMs" | "isLagKnown" | "isActiv
     Archiver["status"],
     "revision" | "baseTimeMs" | "uploadedBytes" | "errors" | "gaps" | "lastError"
   >;
+  readonly ownership: Pick<Archiver["ownership"], "role">;
 }
 
 /** Undefined leaves the metric without a sample. */
-type Reading = (of: ArchiverState) => number | undefined;
+type Reading = (of: ArchiverState, restore: Restore | undefined) => number | undefined;
 type Row = readonly [name: string, MetricType, help: string, Reading];
 
 // biome-ignore format: a table reads best as rows.
@@ -114,10 +86,17 @@ const ROWS: readonly Row[] = [
   ["kvorum_backup_uploaded_bytes_total", "counter", "Bytes that this member has uploaded to the backup.", (of) => of.status.uploadedBytes],
   ["kvorum_backup_errors_total", "counter", "Failed attempts to read or write the backup.", (of) => of.status.errors],
   ["kvorum_backup_gaps_total", "counter", "Gaps in the backup. Revisions in a gap may not be restorable.", (of) => of.status.gaps],
+  ["kvorum_backup_owner", "gauge", "1 if this cluster owns the archive, 0 if another does; absent while unknown.", ({ ownership: { role } }) => role && role.kind !== "unowned" ? Number(role.kind === "owner") : undefined],
+  ["kvorum_backup_restore_timestamp_seconds", "gauge", "Unix time at which --restore-from-backup began this cluster; absent for any other.", (_, restore) => restore && restore.timeMs / 1000],
+  ["kvorum_backup_restored_revision", "gauge", "The revision that it restored.", (_, restore) => restore?.revision],
+  ["kvorum_backup_restored_state_timestamp_seconds", "gauge", "Unix time at which the former cluster had that revision; 0 if unknown.", (_, restore) => restore && (restore.stateTimeMs ?? 0) / 1000],
 ];
 
 /** The backup's metrics. They have no samples until `archiver` returns one. */
-export function backupFamilies(archiver: () => ArchiverState | undefined): MetricFamily[] {
+export function backupFamilies(
+  archiver: () => ArchiverState | undefined,
+  restore: () => Restore | undefined,
+): MetricFamily[] {
   const families = ROWS.map(
     ([name, type, help, read]): MetricFamily => ({
       name,
@@ -125,7 +104,7 @@ export function backupFamilies(archiver: () => ArchiverState | undefined): Metri
       help,
       samples() {
         const running = archiver();
-        const value = running && read(running);
+        const value = running && read(running, restore());
         return value === undefined ? [] : [{ labels: {}, value }];
       },
     }),

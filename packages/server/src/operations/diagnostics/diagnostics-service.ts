@@ -1,6 +1,14 @@
 import { ApiError, apiError, decodeMessage, kvorumpb } from "@kvorum/api";
 import type { FastEngine } from "@kvorum/backends";
-import { bytesToLatin1, type Clock, latin1ToBytes, prefixEnd, Semaphore } from "@kvorum/base";
+import {
+  bytesToLatin1,
+  type Clock,
+  latin1ToBytes,
+  messageOf,
+  prefixEnd,
+  rethrowInvariant,
+  Semaphore,
+} from "@kvorum/base";
 import { UsageTally } from "@kvorum/base/keyspace";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
 import { failWith } from "../../api/rpc/call/guard.ts";
@@ -32,6 +40,15 @@ export interface DiagnosticsServiceOptions {
   readonly engine: Pick<FastEngine, "name" | "settings">;
   readonly peerCheck: Pick<PeerCheck, "report">;
   readonly certificates: (() => kvorumpb.Certificate[]) | undefined;
+  /** It gives undefined without --backup-url. */
+  readonly backup: () => BackupCalls | undefined;
+}
+
+/** What the service asks of the member's backup. */
+export interface BackupCalls {
+  report(): Promise<kvorumpb.BackupReport>;
+  /** Makes this cluster the archive's owner. @throws errors of the target */
+  claim(): Promise<Omit<kvorumpb.ClaimBackupResponse, "header">>;
 }
 
 interface AskedKeyHistory {
@@ -81,6 +98,7 @@ export class DiagnosticsService {
       method("RevisionAt", (call, message) => this.#revisionAt(call, message)),
       method("Engine", (call) => this.#engine(call)),
       method("SelfCheck", (call) => this.#selfCheck(call)),
+      method("ClaimBackup", (call) => this.#claimBackup(call)),
     ];
   }
 
@@ -92,11 +110,26 @@ export class DiagnosticsService {
   }
 
   async #selfCheck(call: UnaryCall): Promise<void> {
-    const { responder, peerCheck, certificates } = this.#options;
-    const report = await this.#selfChecks.run(() => peerCheck.report(), call);
+    const { responder, peerCheck, certificates, backup } = this.#options;
+    const check = () => Promise.all([peerCheck.report(), backup()?.report()]);
+    const [report, ofBackup] = (await this.#selfChecks.run(check, call)) ?? [];
     if (report === undefined || call.cancelled) return;
-    const body = { header: undefined, ...report, certificates: certificates?.() ?? [] };
+    const own = { certificates: certificates?.() ?? [], backup: ofBackup };
+    const body = { header: undefined, ...report, ...own };
     call.respond(responder.withHeader(kvorumpb.SelfCheckResponse.encode(body).finish()));
+  }
+
+  async #claimBackup(call: UnaryCall): Promise<void> {
+    const { responder } = this.#options;
+    const backup = this.#options.backup();
+    if (backup === undefined)
+      throw new ApiError(Status.FAILED_PRECONDITION, "this member has no --backup-url");
+    const claimed = await backup.claim().catch((error: unknown) => {
+      rethrowInvariant(error);
+      throw new ApiError(Status.FAILED_PRECONDITION, `the claim has failed: ${messageOf(error)}`);
+    });
+    const body = kvorumpb.ClaimBackupResponse.encode({ header: undefined, ...claimed });
+    call.respond(responder.withHeader(body.finish()));
   }
 
   /** Needs no quorum: a cluster that is in trouble can still be asked. */

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { decodeProposal, HeaderEncoder } from "@kvorum/api";
+import { decodeProposal, type etcdserverpb, HeaderEncoder } from "@kvorum/api";
 import type { Backend, Bucket, Engine } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { byteSourceOf } from "@kvorum/backends/recordstream";
@@ -11,6 +11,7 @@ import { decodeConfChange, type Entry, EntryType } from "@kvorum/raft";
 import { originOf } from "../../boot/open-history.ts";
 import type { AppliedHistory } from "../../data-dir/history/applied-history.ts";
 import { encodeHistory, type Origin } from "../../data-dir/history/history.ts";
+import { readLastJump } from "../../data-dir/revision-jump.ts";
 import type { SnapMembership } from "../../data-dir/snap-files/membership-json.ts";
 import { fillStore, importRecords } from "../../data-dir/snapshot/fill-store.ts";
 import type { Put } from "../../data-dir/snapshot/restore-snapshot.ts";
@@ -193,6 +194,15 @@ export class OfflineStore implements Replica {
     return this.#opened.auth.revision;
   }
 
+  get lastJump(): number {
+    const { buffered } = this.#opened;
+    return readLastJump(buffered.get.bind(buffered));
+  }
+
+  get alarms(): readonly etcdserverpb.AlarmMember[] {
+    return this.#opened.alarms.list();
+  }
+
   apply(entry: Uint8Array, index: LogIndex): Promise<void> | undefined {
     this.#position.index = index;
     if (entry.length === 0) return undefined;
@@ -284,6 +294,9 @@ export class OfflineStore implements Replica {
     await this.#compactionsDone();
     if (membership !== undefined) {
       const before = confStateOf(cluster.members());
+      // A base from before a restore has the former cluster's members.
+      for (const { id } of cluster.members())
+        if (!membership.members.some((member) => member.id === id)) cluster.remove(id);
       for (const id of membership.removed) if (!cluster.isRemoved(id)) cluster.remove(id);
       for (const member of membership.members) cluster.put(member);
       const after = confStateOf(cluster.members());

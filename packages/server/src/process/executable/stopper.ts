@@ -11,9 +11,10 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM"] as const;
 
 /**
  * Milliseconds that a node has to stop. One whose disk or engine hangs never would, and being cut
- * off costs it nothing but the replay of its log.
+ * off costs it nothing but the replay of its log. It covers the drain of the clients, and the
+ * backup's last upload.
  */
-const STOP_WITHIN_MS = 20_000;
+const STOP_WITHIN_MS = 23_000;
 
 export interface StopperOptions {
   readonly logger: NodeLogger;

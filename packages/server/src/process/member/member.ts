@@ -5,6 +5,7 @@ import type { GrpcServer } from "@kvorum/grpc";
 import type { JsonGateway } from "../../api/gateway/json-gateway.ts";
 import type { InProcessServer } from "../../api/in-process/in-process-server.ts";
 import type { ClientShares } from "../../api/rpc/call/client-shares.ts";
+import { fencedError } from "../../api/rpc/call/guard.ts";
 import { OpenStreams } from "../../api/rpc/call/open-streams.ts";
 import type { LocalClient } from "../../api/rpc/concurrency/local-client.ts";
 import type { UsageLimits } from "../../api/rpc/limits/usage-limits.ts";
@@ -324,11 +325,23 @@ export class Member {
     });
     // The way back to etcd needs a forced start's jump in the store, also after a kill.
     if (this.#parts.forcedIndex > disk.position.index) await this.#parts.opened.buffered.flush();
+    options.phase.enter("checkingOwner");
+    await this.#observer?.control?.admit((reason) => this.#fence(reason));
     options.phase.enter("ready");
     this.revisionTimes.start();
     this.#space.start();
     this.#log.published(requestTimeoutMs);
     await this.#scrub.scrubber.start();
+  }
+
+  /** @param reason undefined lifts the fence */
+  #fence(reason: string | undefined): void {
+    if (reason === undefined) {
+      this.phase.liftFence();
+      return;
+    }
+    this.phase.enter("fenced", reason);
+    this.#openStreams.endAll(fencedError(reason));
   }
 
   #removed(): void {
@@ -366,7 +379,9 @@ export class Member {
     await Promise.all([...servers.map((server) => server.drain()), drained, scrubEnded]);
     this.#passwords.close();
     this.#leases.stop();
-    await this.#transfer.stepDown(this.#observer?.stop());
+    const observed = this.#observer?.stop();
+    // Its failure is thrown once the member is closed.
+    await this.#transfer.stepDown(observed?.catch(() => {}));
     await this.consensus.stop();
     this.applyLoop.stop();
     await this.revisionTimes.close();
@@ -379,6 +394,7 @@ export class Member {
     await this.store.store.beforeStop();
     await closeMember(this.#parts);
     this.#log.closed();
+    await observed;
   }
 
   #wirePeers(): PeerLink {
@@ -408,7 +424,7 @@ export class Member {
       received: this.#received,
       guard: this.#history.guard,
       membership: () => this.#membership.membership,
-      backupStanding: () => this.#observer?.standing?.(),
+      backupStanding: () => this.#observer?.control?.standing(),
       sponsor: () => this.joinAndLeave.sponsor,
       storageVersion: () => this.maintenance.storageVersion(),
       onRemoved: () => this.#removed(),
@@ -586,6 +602,7 @@ export class Member {
           engine: options.engine,
           peerCheck: this.peerCheck,
           certificates: options.certificates,
+          backup: () => this.#observer?.control,
         }).methods(),
     });
   }

@@ -14,6 +14,7 @@ import {
 import type { HttpHandler } from "../../shared/http/handler.ts";
 import type { HealthOptions } from "../../shared/http/health.ts";
 import type { NodeHealth } from "../../shared/http/node-health.ts";
+import { respondError } from "../../shared/http/respond.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import type { Metrics } from "../../shared/observe/metrics.ts";
 import type { Phase } from "../../shared/observe/phase.ts";
@@ -183,7 +184,7 @@ export class NodePorts {
     const { member, metrics, v2, ui } = served;
     const handler = this.#clientHandler(this.#healthOptions(this.#healthOf(served), metrics), {
       gateway: config.grpc.gateway ? member.gateway.handler : undefined,
-      v2: v2?.handler,
+      v2: v2 && unlessFenced(v2.handler, phase),
       ui: ui?.handler,
       largeRequestsBytesMax: memoryBudgetsOf(sharedMemoryBytes()).large_requests,
       isAuthEnabled: () => member.store.auth.isEnabled,
@@ -248,4 +249,12 @@ export class NodePorts {
     const { requestTimeoutMs } = config.raft;
     return { node, requestTimeoutMs, counters: metrics.labelled, logger };
   }
+}
+
+/** The v2 API doesn't pass the guard, which refuses all other calls of a fenced member. */
+function unlessFenced(handler: HttpHandler, phase: Phase): HttpHandler {
+  return (request, response) =>
+    phase.fence === undefined
+      ? handler(request, response)
+      : respondError(response, 503, phase.fence);
 }

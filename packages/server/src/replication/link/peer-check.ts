@@ -20,7 +20,7 @@ export interface PeerCheckOptions {
   readonly signal: AbortSignal;
 }
 
-export type PeerReport = Omit<kvorumpb.SelfCheckResponse, "header" | "certificates">;
+export type PeerReport = Omit<kvorumpb.SelfCheckResponse, "header" | "certificates" | "backup">;
 
 /**
  * Finds what Raft tolerates until the next failure: voters that this member can't dial, other

@@ -171,14 +171,19 @@ export class PeerClient {
     const response = await this.#call(target, request);
     if (response.status === 404) return "none";
     if (response.status !== 200) throw refused(response);
-    const { url, mountPoint, hasArchive, isActive, term } = parseObject(response.body);
+    const { url, mountPoint, hasArchive, isActive, term, ...rest } = parseObject(response.body);
     if (typeof url !== "string") return "none";
+    // A member of 0.7.0 knows no owner, and sends none of these.
+    const { isOwner = hasArchive, timeline, serving, fence, claimRule } = rest;
+    const texts = { timeline, serving, fence, claimRule };
     return {
       url,
       mountPoint: String(mountPoint),
       hasArchive: hasArchive === true,
       isActive: isActive === true,
       term: Number(term),
+      isOwner: isOwner === true,
+      ...Object.fromEntries(Object.entries(texts).filter(([, text]) => typeof text === "string")),
     };
   }
 

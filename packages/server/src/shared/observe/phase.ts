@@ -30,9 +30,15 @@ export const PHASES = {
     reason: "it is founding its cluster",
     waitLine: "waiting for most of the members of --join to vote",
   },
+  checkingOwner: { reason: "it checks whether a restore has replaced its cluster" },
   /** The member is complete, and its host opens the APIs. */
   ready: { reason: "the member is opening its client ports" },
   serving: { reason: "" },
+  /** The APIs are open, but refuse all calls except the backup's claim. */
+  fenced: {
+    reason: "a restore has replaced this cluster",
+    waitLine: "serving no clients, since this cluster is fenced",
+  },
   stopping: { reason: "the member is stopping" },
 } as const satisfies Record<string, PhaseText>;
 
@@ -68,6 +74,16 @@ export class Phase {
     return typeof reason === "string" ? reason : reason();
   }
 
+  /** The reason, while the phase is "fenced". */
+  get fence(): string | undefined {
+    return this.#name === "fenced" ? this.reason : undefined;
+  }
+
+  /** Only this ends the phase "fenced", so the remaining steps of the start can't. */
+  liftFence(): void {
+    if (this.#name === "fenced") this.#name = "serving";
+  }
+
   isBefore(name: PhaseName): boolean {
     return ORDER.indexOf(this.#name) < ORDER.indexOf(name);
   }
@@ -81,6 +97,7 @@ export class Phase {
    */
   enter(name: PhaseName, reason?: string | (() => string)): void {
     if (this.#name === "stopping" && name !== "opening") return;
+    if (this.#name === "fenced" && (name === "ready" || name === "serving")) return;
     const { clock, logger } = this.#options;
     const isNewPhase = name !== this.#name;
     const isNews = isNewPhase || reason !== this.#reason;

@@ -1,4 +1,5 @@
 // What `check cluster` concludes from the members' own reports. etcd and Kvorum 0.6.0 give none.
+import { restoreText } from "@kvorum/backup/restore-text";
 import { hexId } from "@kvorum/base";
 import type { Finding } from "./survey.ts";
 
@@ -41,7 +42,23 @@ export function reportedProblemsOf(findings: readonly Finding[]): string[] {
     ...findings.flatMap(moveOf),
     ...brokenLinksOf(findings),
     ...findings.flatMap(strangersOf),
+    ...ownerProblemsOf(findings, { isFenced: true }),
   ];
+}
+
+/** A cluster that doesn't own its archive still backs up, and a restored one serves as any other. */
+export function backupWarningsOf(findings: readonly Finding[]): string[] {
+  const [restore] = findings.flatMap(({ selfCheck }) => selfCheck?.backup?.restore ?? []);
+  return [
+    ...ownerProblemsOf(findings, { isFenced: false }),
+    ...(restore ? [`this cluster began from its backup: ${restoreText(restore)}`] : []),
+  ];
+}
+
+function ownerProblemsOf(findings: readonly Finding[], wanted: { isFenced: boolean }): string[] {
+  const reports = findings.flatMap(({ selfCheck }) => selfCheck?.backup ?? []);
+  const report = reports.find((each) => each.ownerProblem && each.isFenced === wanted.isFenced);
+  return report ? [report.ownerProblem] : [];
 }
 
 export function certificateWarningsOf(findings: readonly Finding[], nowMs: number): string[] {

@@ -5,6 +5,7 @@ import { type GoJson, goJson } from "../../../output/go-json.ts";
 import { escaped, type Report } from "../../diagnostics/report.ts";
 import type { Comparison } from "./compare-hashes.ts";
 import {
+  backupWarningsOf,
   brokenLinksOf,
   certificateWarningsOf,
   isJoiner,
@@ -71,7 +72,7 @@ export function printVerdict(report: Report, { survey, comparison, problems }: V
   const warnings = findings
     .filter((one) => one.member.isLearner && one.problem !== undefined && !isJoiner(one, findings))
     .map((one) => `${problemLine(one)}. ${BLOCKS_JOINERS}`)
-    .concat(certificateWarningsOf(findings, nodeClock.wallMs()));
+    .concat(certificateWarningsOf(findings, nodeClock.wallMs()), backupWarningsOf(findings));
   if (report.isJson) {
     const json: GoJson = {
       cluster_id: report.id(clusterId),

@@ -36,6 +36,7 @@ const RULES: Readonly<Record<string, Rule>> = {
   [`${CLUSTER}/MemberPromote`]: "change",
   [`${CLUSTER}/MemberRemove`]: "change",
   [`${CLUSTER}/MemberUpdate`]: "change",
+  [`${DIAGNOSTICS}/ClaimBackup`]: "change",
   [`${DIAGNOSTICS}/RevisionAt`]: "user",
   [`${DIAGNOSTICS}/Engine`]: "user",
   [`${DIAGNOSTICS}/RevisionTimes`]: "user",

@@ -1,7 +1,14 @@
 // Step 2 of the write path: the checks that every call passes before its handler.
-import { apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
+import { ApiError, apiError, decodeMessage, etcdserverpb, WireError } from "@kvorum/api";
 import type { Clock } from "@kvorum/base";
-import type { CallObserver, Method, MethodTable, StreamCall, UnaryCall } from "@kvorum/grpc";
+import {
+  type CallObserver,
+  type Method,
+  type MethodTable,
+  Status,
+  type StreamCall,
+  type UnaryCall,
+} from "@kvorum/grpc";
 import type { CallRates } from "../limits/call-rates.ts";
 import { failRead, failUndecodable } from "../response/responder.ts";
 import { type CallHook, recordOf } from "./call-hook.ts";
@@ -13,6 +20,8 @@ import type { OpenStreams } from "./open-streams.ts";
 export interface Standing {
   isLearner(): boolean;
   hasLeader(): boolean;
+  /** Why the member serves nothing, if a restore has replaced its cluster. */
+  fence(): string | undefined;
   readonly openStreams: OpenStreams;
 }
 
@@ -33,6 +42,12 @@ const LEARNER_METHODS: ReadonlySet<string> = new Set([
   "/kvorumpb.Diagnostics/Traffic",
   "/kvorumpb.Diagnostics/Usage",
   RANGE,
+]);
+
+/** A fenced member serves these calls, with which an operator can lift the fence. */
+const FENCED_METHODS: ReadonlySet<string> = new Set([
+  "/etcdserverpb.Auth/Authenticate",
+  "/kvorumpb.Diagnostics/ClaimBackup",
 ]);
 
 export interface GuardOptions {
@@ -66,6 +81,7 @@ export function guardMethods(
 function guard(path: string, method: Method, options: GuardOptions): Method {
   const { standing, calls, clock } = options;
   const allowedOnLearner = LEARNER_METHODS.has(path);
+  const allowedWhenFenced = FENCED_METHODS.has(path);
   const counters = calls.observerOf(path, method.kind);
   const observer = observerOf(method, counters, options);
   const hook = options.hook.forMethod(path);
@@ -76,6 +92,8 @@ function guard(path: string, method: Method, options: GuardOptions): Method {
   const check = (call: UnaryCall | StreamCall): boolean => {
     const { metadata } = call;
     counters.begun(metadata.get("client-api-version"));
+    const fence = allowedWhenFenced ? undefined : standing.fence();
+    if (fence !== undefined) throw fencedError(fence);
     if (!allowedOnLearner && standing.isLearner()) throw apiError("notSupportedForLearner");
     const needsLeader = metadata.get("hasleader") === "true";
     if (needsLeader && !standing.hasLeader()) throw apiError("noLeader");
@@ -181,6 +199,11 @@ function observerOf(
 
 function isSerializable(message: Buffer): boolean {
   return decodeMessage(etcdserverpb.RangeRequest, message).serializable;
+}
+
+/** A client with other endpoints tries those, and may find the restored cluster there. */
+export function fencedError(reason: string): ApiError {
+  return new ApiError(Status.UNAVAILABLE, `kvorum: ${reason}`);
 }
 
 /** Fails a call with the error that its handler threw. */

@@ -1,4 +1,4 @@
-import { type ApiErrorName, apiError } from "@kvorum/api";
+import { type ApiError, apiError } from "@kvorum/api";
 import type { Clock, Timer } from "@kvorum/base";
 import type { StreamCall } from "@kvorum/grpc";
 import { fail } from "../response/responder.ts";
@@ -43,27 +43,31 @@ export class OpenStreams {
   stop(): void {
     this.#isStopped = true;
     this.#timer.clear();
-    this.#fail("stopped", () => true);
+    this.endAll(apiError("stopped"));
+  }
+
+  endAll(error: ApiError): void {
+    this.#fail(error, () => true);
   }
 
   /** Ends the calls that `isDenied` chooses with "permission denied". */
   deny(isDenied: (call: Lasting) => boolean): void {
-    this.#fail("permissionDenied", isDenied);
+    this.#fail(apiError("permissionDenied"), isDenied);
   }
 
   #checkLeader(): void {
     this.#leaderlessTicks = this.#hasLeader() ? 0 : this.#leaderlessTicks + 1;
     if (this.#leaderlessTicks < LEADERLESS_TICKS_MAX) return;
-    this.#fail("noLeader", (_call, { needsLeader }) => needsLeader);
+    this.#fail(apiError("noLeader"), (_call, { needsLeader }) => needsLeader);
   }
 
   #fail(
-    error: ApiErrorName,
+    error: ApiError,
     isChosen: (call: Lasting, options: { readonly needsLeader: boolean }) => boolean,
   ) {
     for (const [call, options] of [...this.#streams]) {
       if (!isChosen(call, options)) continue;
-      fail(call, apiError(error));
+      fail(call, error);
       // Stop the handler's work for the call, as if the client had cancelled it.
       call.onCancel?.();
     }
