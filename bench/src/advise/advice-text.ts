@@ -1,5 +1,4 @@
 import { isEtcd, type ReportedTarget } from "../compare/run-record.ts";
-import { replayNotes } from "../replay/replay-notes.ts";
 import { hasFaults, roundsRun } from "../report/conditions.ts";
 import type { FigureLine } from "../report/figure-cells.ts";
 import {
@@ -28,9 +27,8 @@ export function adviceText(advice: Advice): Paragraph[] {
           ],
         ];
   const gain: Paragraph[] = advice.gain === undefined ? [] : [["Gain:", advice.gain]];
-  const notes = replayNotes(comparison);
   if (choice === undefined) {
-    return [["Take:", `no advice: ${whyNone(advice)}.`], ...gain, ...errors, ...notes];
+    return [["Take:", `no advice: ${whyNone(advice)}.`], ...gain, ...errors];
   }
   const isQuick = comparison.options.accuracy === "indicative";
   const caveat = isQuick ? " (indicative: --quick makes short runs)" : "";
@@ -41,7 +39,6 @@ export function adviceText(advice: Advice): Paragraph[] {
     ...gain,
     ...errors,
     ["Flag:", `--backend ${quoted(choice.backend ?? shortName(choice.name))}`],
-    ...notes,
   ];
 }
 

@@ -1,5 +1,6 @@
 import { type Advice, adviceOf } from "../../advise/advice.ts";
 import { adviceHeading, adviceText } from "../../advise/advice-text.ts";
+import { replayNotes } from "../../replay/replay-notes.ts";
 import { provenance, ratioNote } from "../conditions.ts";
 import { figureScreen, withDetails } from "../figure-screen.ts";
 import { figureTable } from "../html/figure-table.ts";
@@ -22,18 +23,20 @@ export const ADVISE: Kind = {
     adviceOf(report).flatMap((advice) => [
       `**${adviceHeading(advice)}** ${ratioNote(advice.comparison)} ${provenance(report)}`,
       markdownTable(report, withDetails(advice.lines, ": ")),
-      paragraphsAsMarkdown(adviceText(advice)),
+      paragraphsAsMarkdown([...adviceText(advice), ...replayNotes(advice.comparison)]),
     ]),
   html: (report) => [...adviceOf(report).map(partOf), ...workloadSections(report)],
 };
 
 function screenOf(advice: Advice, width: number | undefined): string {
   const { comparison, lines, scores } = advice;
+  const notes = paragraphsOnScreen(replayNotes(comparison), width);
   return [
     wrap(adviceHeading(advice), { width }),
     "",
     ...paragraphsOnScreen(adviceText(advice), width),
     ...(lines.length === 0 ? [] : ["", figureScreen(comparison, lines, { width, scores })]),
+    ...(notes.length === 0 ? [] : ["", ...notes]),
   ].join("\n");
 }
 
@@ -42,6 +45,7 @@ function partOf(advice: Advice): Part {
     heading: advice.members === 1 ? "Advice" : `Advice for ${advice.members} members`,
     content:
       paragraphsAsHtml(adviceText(advice)) +
-      figureTable(advice.comparison, withDetails(advice.lines)),
+      figureTable(advice.comparison, withDetails(advice.lines)) +
+      paragraphsAsHtml(replayNotes(advice.comparison)),
   };
 }
