@@ -193,6 +193,10 @@ const alarmed = {
 };
 const waiting = { up: ALWAYS, kvorum_serving: "0x180" };
 const gaps = (values: string) => ({ ...member("1"), kvorum_backup_gaps_total: values });
+const restoredAt = (seconds: number) => ({
+  ...member("1"),
+  kvorum_backup_restore_timestamp_seconds: `${seconds}x180`,
+});
 
 /** What happens to some targets, and every alert that then fires, with its cluster id. */
 // biome-ignore format: a table reads best as rows.
@@ -214,6 +218,9 @@ const SCENARIOS: readonly (readonly [name: string, targets: Target[], ...alerts:
   ["the backup gets a gap", [gaps("0x149 1x30")], "KvorumBackupGap 1"],
   ["it has one at the first scrape", [gaps(FROM)], "KvorumBackupGap 1"],
   ["it gets another at a restart", [{ ...gaps(ALWAYS), process_start_time_seconds: "0x149 9000x30" }], "KvorumBackupGap 1"],
+  ["another cluster owns the archive", [{ ...member("1"), kvorum_backup_owner: "1x149 0x30" }], "KvorumBackupNotOwner 1"],
+  ["two members were just restored", [restoredAt(9_000), restoredAt(9_000)], "KvorumRestoredFromBackup 1"],
+  ["a member was restored long ago", [restoredAt(60)]],
   ["its gap is old", [gaps(ALWAYS)]],
   ["its gap is old, and some scrapes failed", [gaps("1x99 stale _x19 1x60")]],
 ];

@@ -228,7 +228,9 @@ testUnless(whyNoHistory())(
     await check();
 
     await cluster.stopProcesses("SIGKILL");
-    expect(await backupJson("verify", url)).toMatchObject({ problems: [] });
+    const verified = { problems: [], restoreAtStart: { goesAhead: true } };
+    expect(await backupJson("verify", url)).toMatchObject(verified);
+    expect(await backupJson("list", url)).toMatchObject({ owner: { isReleased: false } });
     // Of the previous release, of this build, and of the previous release again.
     for (const [i, engine] of ENGINES.entries()) {
       const state = states[3 * i]!;

@@ -58,6 +58,11 @@ export class EmbeddedCluster {
     return started;
   }
 
+  /** Leaves the members that have started so far to the test, as after a stop that has failed. */
+  forget(): void {
+    this.#starts.length = 0;
+  }
+
   dataDir(i: number): string {
     return join(this.#directory, `m${i}`);
   }

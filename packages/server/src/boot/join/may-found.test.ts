@@ -74,3 +74,13 @@ test("any listed member can object to an empty cluster", () => {
     objection: "http://b:2380 joins no empty cluster: why",
   });
 });
+
+test.for<[string, Partial<joinpb.Empty>, RegExp | undefined]>([
+  ["the same archive", { archiveView: "A" }, undefined],
+  ["no archive", { archiveView: "" }, undefined],
+  ["another end", { archiveView: "B" }, /sees it end with A, but http:..b:2380 with B/],
+  ["nothing yet", { isLooking: true }, /b:2380 is looking for its backup/],
+])("a restore, if another member sees %s", ([, other, dissent]) => {
+  const list: List = { a: [["10.0.0.1", 1, { archiveView: "A" }]], b: [["10.0.0.2", 2, other]] };
+  expect(decide(list)).toMatchObject({ dissent: dissent && expect.stringMatching(dissent) });
+});
