@@ -1,6 +1,7 @@
 import type { RequestListener } from "node:http";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import type { RepairHost } from "../../operations/repair/open-or-repair.ts";
+import { StartAgain } from "../../shared/start-error.ts";
 import { Member } from "../member/member.ts";
 
 export const REMOVED =
@@ -9,7 +10,8 @@ export const REMOVED =
 /**
  * As `Member.start`, but a member that meets a fault before it serves, or learns that it was removed,
  * is stopped, and its start fails with that error: it would never begin to serve.
- * `options.signal` fails the start in the same way.
+ * `options.signal` fails the start in the same way. Until the start ends, a part that has nobody to
+ * throw `StartAgain` to may pass it to `onFault`.
  * @throws that error, or those of `Member.start`; the directory is free by then
  */
 export function startMember(
@@ -35,7 +37,7 @@ export function startMember(
       if (opened !== undefined) giveUp(opened, error);
     };
     const onFault = (error: unknown): void => {
-      options.onFault(error);
+      if (isServing || !(error instanceof StartAgain)) options.onFault(error);
       failStart(error);
     };
     const onRemoved = (): void => {
