@@ -5,7 +5,7 @@
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { root, run, setup } from "./setup.mjs";
 
 /** Holds the hash of the kit's sources on which its tests last passed. */
@@ -69,6 +69,11 @@ function runEverything(flags, skipped = "") {
   const summary = join(root, ".kvorum", "summary.txt");
   writeFileSync(summary, skipped);
   process.env.KVORUM_TEST_SUMMARY = summary;
+  const costs = process.env.KVORUM_TEST_COSTS || join(root, ".kvorum", "costs.jsonl");
+  writeFileSync(costs, "");
+  // Only Linux tells a process the CPU time of its children.
+  const hasCosts = process.platform === "linux";
+  if (hasCosts) process.env.KVORUM_TEST_COSTS = costs;
   const mayFail = true;
   const steps = {
     lint: () => run(bin("biome"), ["check", "."], { mayFail }),
@@ -81,8 +86,22 @@ function runEverything(flags, skipped = "") {
     const seconds = Math.round((Date.now() - startMs) / 1000);
     return `${hasPassed ? "passed" : "FAILED"}: ${name}, in ${seconds} s`;
   });
+  if (hasCosts) console.log(`\n${costliestFiles(costs)}`);
   console.log(`\n${readFileSync(summary, "utf8")}\n${results.join("\n")}`);
   return !process.exitCode;
+}
+
+/** The ten files that took the most CPU time, by tests/support/record-cost.ts. */
+function costliestFiles(path) {
+  const costs = readFileSync(path, "utf8").split("\n").filter(Boolean).map(JSON.parse);
+  const total = costs.reduce((sum, { cpu }) => sum + cpu, 0);
+  const lines = costs
+    .toSorted((a, b) => b.cpu - a.cpu)
+    .slice(0, 10)
+    .map(({ cpu, file }) => `${cpu.toFixed(0).padStart(6)} s  ${relative(root, file)}`);
+  return [`The tests took ${total.toFixed(0)} s of CPU time, and these the most:`, ...lines].join(
+    "\n",
+  );
 }
 
 // Seeds and set-ups follow from the commit, so that its run can be repeated.
