@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import type { EmbeddedServer } from "@kvorum/server";
 import { beforeAll, expect, test } from "vitest";
 import { backupLimits } from "../../packages/backup/src/limits.ts";
@@ -49,7 +49,8 @@ function kvorumctl(member: EmbeddedServer, ...args: string[]) {
 test("a restore is announced, fences the former cluster, and can be undone by a claim", async () => {
   const cluster = await EmbeddedCluster.reserve(2);
   const { url, flags } = newBackup({ "restore-from-backup": true, "enable-v2": true });
-  const start = (i: number) => cluster.start(i, { flags, listenClientUrl: "http://127.0.0.1:0" });
+  const start = async (i: number) =>
+    cluster.start(i, { flags, listenClientUrl: `http://127.0.0.1:${await reservePort()}` });
   const former = await start(0);
   await former.client.kv.put("key", "old");
   await former.client.auth.userAdd(ROOT.username, ROOT.password);
