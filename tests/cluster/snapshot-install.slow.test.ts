@@ -147,6 +147,28 @@ test("the members of a large store are started again without a snapshot", async 
   expect(cluster.logs.join()).toContain("keeping the log for a follower that is behind");
 }, 120_000);
 
+test("an engine's compression does not shorten the time that a member may be away", async () => {
+  // The member lacks one or two segments of 2 MB. The records have 8 MB, the engine's file far less.
+  const share = vi.spyOn(serverLimits, "lagStoreShare", "get").mockReturnValue(1 as never);
+  onTestFinished(() => share.mockRestore());
+  const cluster = await EmbeddedCluster.reserve(3);
+  const flags = {
+    "initial-cluster": cluster.initialCluster(),
+    backend: "lmdb?values=zstd",
+    "snapshot-count": 5,
+    "snapshot-catchup-entries": 3,
+  };
+  const members = await Promise.all([0, 1, 2].map((i) => cluster.start(i, { flags })));
+  const { kv } = members[0]!.client;
+  for (let i = 0; i < 8; i++) await kv.put(`large${i}`, Buffer.alloc(1e6));
+  await members[2]!.client.kv.get("k");
+  await members[2]!.stop();
+  for (let i = 0; i < PUTS; i++) await kv.put("k", "");
+  const back = await cluster.start(2, { flags });
+  await back.client.kv.get("k");
+  expect(cluster.logs[2]).not.toContain("applied snapshot");
+}, 120_000);
+
 /** An engine that forgets is built anew from the db file at each start. */
 const FORMS = {
   lmdb: { leveldb: "records", sqlite: "records", memory: undefined },

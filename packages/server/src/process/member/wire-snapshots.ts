@@ -39,7 +39,8 @@ export function wireSnapshots(wiring: SnapshotsWiring): SnapshotParts {
     isConnected: (id) => peers.connectedSinceMs(id) !== undefined,
     logBytesAfter: (index) =>
       (1 + log.wal.segmentsBetween(index, Number.POSITIVE_INFINITY)) * walSegmentBytes,
-    storeBytes: () => opened.buffered.stat().sizeInUseBytes,
+    storeBytes: () =>
+      Math.max(opened.buffered.sizes.heldBytes, opened.buffered.stat().sizeInUseBytes),
   });
   const compactor = new LogCompactor(
     {

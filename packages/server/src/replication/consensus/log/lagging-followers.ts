@@ -12,7 +12,7 @@ export interface LaggingFollowersOptions {
   readonly isConnected: (id: MemberId) => boolean;
   /** The disk space used by the WAL after `index`, rounded up to whole segments. */
   readonly logBytesAfter: (index: LogIndex) => number;
-  /** Bytes in use in the engine's files. */
+  /** The store's size before any compression, since the WAL has none. */
   readonly storeBytes: () => number;
 }
 
