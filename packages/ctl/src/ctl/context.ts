@@ -82,6 +82,11 @@ export class CtlContext {
     return this.flags["command-timeout"];
   }
 
+  /** For a call whose time grows with the store: it has no limit unless the flag sets one. */
+  get wholeStoreTimeoutMs(): number | undefined {
+    return this.isSet("command-timeout") ? this.timeoutMs : undefined;
+  }
+
   /** Whether the flag stands on the command line or in the environment. */
   isSet(name: keyof typeof globals): boolean {
     return this.#globals.isSet(name);

@@ -11,9 +11,6 @@ export interface Tidying {
   readonly "auto-defrag": boolean;
 }
 
-/** A compaction or a defragmentation of what a check wrote. */
-const TIDYING_TIMEOUT_MS = 30_000;
-
 export const tidyingFlags = {
   "auto-compact": flag.bool("Compact storage with last revision after test is finished."),
   "auto-defrag": flag.bool("Defragment storage after test is finished."),
@@ -47,12 +44,11 @@ export function randomKeys(prefix: string, length: number): () => Uint8Array {
 
 /** Deletes the keys below `prefix`, and reclaims their space if asked to. */
 export async function tidyUp(
-  { io }: CtlContext,
+  { io, wholeStoreTimeoutMs: timeoutMs }: CtlContext,
   { kv, maintenance, endpoints }: Client,
   { prefix, ...flags }: Tidying & { readonly prefix: string },
 ): Promise<void> {
   const { header } = await kv.delete(prefix, { prefix: true });
-  const timeoutMs = TIDYING_TIMEOUT_MS;
   if (flags["auto-compact"]) {
     io.stdout.write(`Compacting with revision ${header.revision}\n`);
     await kv.compact(header.revision, { physical: true, timeoutMs });

@@ -8,6 +8,7 @@ import type { Group } from "../../cli/verb.ts";
 import type { EndpointHash, EndpointHealth, EndpointStatus } from "../../output/results.ts";
 import { clusterEndpoints, clusterFlag } from "../cluster-endpoints.ts";
 import { type CtlContext, ctlVerb } from "../context.ts";
+import { longWait } from "../long-wait.ts";
 
 const health = ctlVerb({
   name: "health",
@@ -116,7 +117,8 @@ const hashKv = ctlVerb({
     for (const endpoint of await askedEndpoints(context, flags)) {
       const { maintenance } = await context.client([endpoint]);
       try {
-        const response = await maintenance.hashKv(flags.rev, { timeoutMs: context.timeoutMs });
+        const timeoutMs = context.wholeStoreTimeoutMs;
+        const response = await longWait(context.io, maintenance.hashKv(flags.rev, { timeoutMs }));
         list.push({ endpoint, response });
       } catch (error) {
         failed = error;

@@ -71,8 +71,7 @@ export const du = ctlVerb({
 
 async function usage(context: CtlContext, query: Query): Promise<Found> {
   const client = await context.client();
-  // A large store takes longer than the default, which is meant for short commands.
-  const timeoutMs = context.isSet("command-timeout") ? context.timeoutMs : undefined;
+  const timeoutMs = context.wholeStoreTimeoutMs;
   try {
     const found = await askMembers(client, (at) =>
       client.diagnostics.usage(query, { ...at, timeoutMs }),

@@ -2,6 +2,7 @@ import { badArguments, CtlError } from "../../cli/ctl-error.ts";
 import { flag } from "../../cli/flags.ts";
 import { ctlVerb } from "../context.ts";
 import { parseDecimal } from "../ids.ts";
+import { longWait } from "../long-wait.ts";
 
 export const compaction = ctlVerb({
   name: "compaction",
@@ -16,7 +17,8 @@ export const compaction = ctlVerb({
     const revision = parseDecimal(args[0]!);
     if (typeof revision !== "number") throw new CtlError("error", revision.fault);
     const { kv } = await context.client();
-    await kv.compact(revision, { physical: flags.physical, timeoutMs: context.timeoutMs });
+    const timeoutMs = flags.physical ? context.wholeStoreTimeoutMs : context.timeoutMs;
+    await longWait(context.io, kv.compact(revision, { physical: flags.physical, timeoutMs }));
     context.io.stdout.write(`compacted revision ${revision}\n`);
   },
 });

@@ -3,6 +3,7 @@ import { nodeClock } from "@kvorum/base/node";
 import { CtlError, errorText } from "../../cli/ctl-error.ts";
 import { clusterEndpoints, clusterFlag } from "../cluster-endpoints.ts";
 import { ctlVerb } from "../context.ts";
+import { longWait } from "../long-wait.ts";
 
 export const defrag = ctlVerb({
   name: "defrag",
@@ -18,7 +19,7 @@ export const defrag = ctlVerb({
       const startMs = nodeClock.nowMs();
       const took = () => goDuration(nodeClock.nowMs() - startMs);
       try {
-        await maintenance.defragment({ timeoutMs: context.timeoutMs });
+        await longWait(io, maintenance.defragment({ timeoutMs: context.wholeStoreTimeoutMs }));
         io.stdout.write(`Finished defragmenting etcd member[${endpoint}]. took ${took()}\n`);
       } catch (error) {
         failed = error;

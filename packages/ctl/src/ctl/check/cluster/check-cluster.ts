@@ -4,6 +4,7 @@ import { badArguments, CtlError } from "../../../cli/ctl-error.ts";
 import { flag } from "../../../cli/flags.ts";
 import { type CtlContext, ctlVerb } from "../../context.ts";
 import { escaped, Report } from "../../diagnostics/report.ts";
+import { longWait } from "../../long-wait.ts";
 import { compareHashes } from "./compare-hashes.ts";
 import { Surveyor } from "./survey.ts";
 import {
@@ -63,7 +64,8 @@ async function check(
   const voters = votersOf(survey.findings).filter(({ state }) => state === "ok");
   const storeBytes = Math.max(0, ...voters.map(({ status }) => status!.dbSize));
   const links = voters.map(({ link }) => link!);
-  const verdict = judge(survey, await compareHashes(links, { timeoutMs, storeBytes }));
+  const comparison = await longWait(context.io, compareHashes(links, { timeoutMs, storeBytes }));
+  const verdict = judge(survey, comparison);
   // A difference is final: a later compaction could hide it.
   const isFinal = verdict.problems.length === 0 || verdict.comparison.result === "differ";
   return isFinal || !mayWait() ? verdict : undefined;
