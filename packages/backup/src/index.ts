@@ -22,6 +22,7 @@ export {
   holdsCluster,
   type Newest,
 } from "./read/find-newest.ts";
+export { logSteps } from "./read/log-steps.ts";
 export { proposalFrom } from "./read/read-objects.ts";
 export { type Progress, Replay } from "./read/replay.ts";
 export type { EntryEffect, OpenReplica, Replica } from "./read/replica.ts";

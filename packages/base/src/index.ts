@@ -62,6 +62,12 @@ export {
   parseGoInteger,
 } from "./text/parse-go.ts";
 export { type ParsedTime, parseTime } from "./text/parse-time.ts";
+export {
+  type OnProgress,
+  type ProgressFields,
+  progressLines,
+  timeLeftText,
+} from "./text/progress-lines.ts";
 export { shellWord } from "./text/shell-word.ts";
 export {
   VARINT_BYTES_MAX,

@@ -8,7 +8,7 @@ import {
   type RawTxnResponse,
   type WriteConsumer,
 } from "@kvorum/api";
-import { type MainRevision, TimeBudget } from "@kvorum/base";
+import { type MainRevision, progressLines, TimeBudget } from "@kvorum/base";
 import { RecordReader } from "./cache/record-reader.ts";
 import { type Compaction, Compactor } from "./compaction/compactor.ts";
 import { type HashCaller, Hasher, type Hashes, type RevisionHash } from "./compaction/hasher.ts";
@@ -84,7 +84,11 @@ export class Store implements WatchSource {
   /** Rebuilds the index from the engine and resumes a compaction that was cut short. */
   static async open(options: StoreOptions): Promise<Store> {
     const { backend: records, clock, leases, checkpoints, log, onGap, signal } = options;
-    const restored = await restoreStore({ records, leases, checkpoints, log, onGap, signal });
+    const onProgress = progressLines(clock, "records", (fields) =>
+      log?.("reading of the store in progress", fields),
+    );
+    const restoring = { records, leases, checkpoints, log, onGap, signal, onProgress };
+    const restored = await restoreStore(restoring);
     const { txnListsBytesMax = Number.POSITIVE_INFINITY } = options;
     const counters = options.counters ?? noCounts();
     const state: StoreState = {
@@ -140,7 +144,7 @@ export class Store implements WatchSource {
             onScanError: options.onScanError,
             log: options.log,
           });
-    this.#hasher = new Hasher(state);
+    this.#hasher = new Hasher(state, options.log);
     this.#gathered = new GatheredReads(state);
     this.#eventReader = new EventReader(state);
     this.#compactor = new Compactor(state, {

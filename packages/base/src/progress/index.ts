@@ -1,2 +1,2 @@
 /** Progress on a terminal. A separate entry point, so that only its users load the library. */
-export { ProgressBar, type Terminal, timeLeftText } from "./progress-bar.ts";
+export { ProgressBar, type Terminal } from "./progress-bar.ts";

@@ -1,8 +1,8 @@
 import { Writable } from "node:stream";
 // A CommonJS module, of whose exports Node finds only some by name.
 import cliProgress, { Presets, SingleBar } from "cli-progress";
-import { goDuration } from "../text/go-duration.ts";
 import { humanBytes } from "../text/human-bytes.ts";
+import { type OnProgress, timeLeftText } from "../text/progress-lines.ts";
 
 /** An output that may be a terminal. */
 export interface Terminal {
@@ -11,17 +11,25 @@ export interface Terminal {
   readonly columns: number;
 }
 
+export interface BarOptions {
+  /** How a count is written; bytes by default. */
+  readonly amount?: (count: number) => string;
+  /** Gets the progress if the output is no terminal. */
+  readonly lines?: OnProgress;
+}
+
 /** A progress bar. It draws nothing unless the output is a terminal. */
 export class ProgressBar {
   readonly #bar: SingleBar | undefined;
   readonly #what: string;
   readonly #amount: (count: number) => string;
+  readonly #lines: OnProgress | undefined;
   #isStarted = false;
 
-  /** @param amount how a count is written; bytes by default */
-  constructor(output: Terminal, what: string, amount: (count: number) => string = humanBytes) {
+  constructor(output: Terminal, what: string, { amount = humanBytes, lines }: BarOptions = {}) {
     this.#what = what;
     this.#amount = amount;
+    this.#lines = output.isTerminal ? undefined : lines;
     if (!output.isTerminal) return;
     this.#bar = new SingleBar(
       {
@@ -37,18 +45,20 @@ export class ProgressBar {
 
   /** @param step for work in several steps: the current one, and the time left for all of them */
   update(done: number, all: number, step?: Step): void {
+    this.#lines?.(done, all);
+    if (this.#bar === undefined) return;
     const texts: Texts = {
       what: step === undefined ? this.#what : `${this.#what}: ${step.name}`,
       amounts: `${this.#amount(done)} of ${this.#amount(all)}`,
       left: step && timeLeftText(step.leftMs),
     };
     if (this.#isStarted) {
-      this.#bar?.setTotal(all);
-      this.#bar?.update(done, texts);
+      this.#bar.setTotal(all);
+      this.#bar.update(done, texts);
       return;
     }
     this.#isStarted = true;
-    this.#bar?.start(all, done, texts);
+    this.#bar.start(all, done, texts);
   }
 
   /** Takes the bar off the terminal. */
@@ -79,11 +89,6 @@ interface Texts {
 
 function formatOf({ what, amounts, left = "{eta_formatted}" }: Texts): string {
   return `${what} {bar} {percentage}% | ${amounts} | ${left} left`;
-}
-
-/** "1m30s", rounded up to a second; "?" while unknown. */
-export function timeLeftText(leftMs: number | undefined): string {
-  return leftMs === undefined ? "?" : goDuration(Math.ceil(leftMs / 1000) * 1000);
 }
 
 function streamOf(output: Terminal): NodeJS.WritableStream {

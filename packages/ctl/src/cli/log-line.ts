@@ -6,7 +6,7 @@ export function logLine(
   io: Io,
   level: "info" | "warn",
   message: string,
-  fields: Readonly<Record<string, string>>,
+  fields: Readonly<Record<string, string | number>>,
 ): void {
   if (io.stderr.isTerminal) return;
   const ts = new Date(nodeClock.wallMs()).toISOString();

@@ -1,8 +1,8 @@
 import { nodeClock } from "@kvorum/base/node";
-import { ProgressBar } from "@kvorum/base/progress";
 import type { SalvageReport } from "@kvorum/server/salvage";
 import { CtlError, failure } from "../cli/ctl-error.ts";
 import { flag } from "../cli/flags.ts";
+import { consoleProgress } from "./console-line.ts";
 import { utlVerb } from "./context.ts";
 import { asOwner } from "./owner/as-owner.ts";
 import { describeOutcome, describeSalvage, reasonsForForce } from "./salvage-report.ts";
@@ -29,7 +29,7 @@ export const accept = utlVerb({
     const { from: sources, force: isForced, "dry-run": isDryRun } = flags;
     const location = { ...stoppedMember(context, flags), walDir: flags["wal-dir"] || undefined };
     const { dataDir, walDir } = location;
-    using bar = new ProgressBar(io.stderr, "salvage");
+    using bar = consoleProgress(io, "salvage");
     const print = (lines: readonly string[]) =>
       io.stdout.write(lines.map((l) => `${l}\n`).join(""));
     let approved: SalvageReport | undefined;

@@ -1,4 +1,6 @@
+import { progressLines } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
+import { ProgressBar } from "@kvorum/base/progress";
 import type { Io } from "../cli/io.ts";
 
 export type ConsoleField = string | number | boolean | readonly string[];
@@ -16,6 +18,14 @@ export function consoleLine(
 /** The same at the level of a warning. */
 export function consoleWarning(io: Io, message: string): void {
   io.stderr.write(`${timeNow()}\twarn\t${message}\n`);
+}
+
+/** Shows the progress of work in bytes: as a bar on a terminal, and otherwise in lines. */
+export function consoleProgress(io: Io, what: string): ProgressBar {
+  const lines = progressLines(nodeClock, "bytes", (fields) =>
+    consoleLine(io, `${what} in progress`, fields),
+  );
+  return new ProgressBar(io.stderr, what, { lines });
 }
 
 function timeNow(): string {

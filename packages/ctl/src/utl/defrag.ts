@@ -1,7 +1,6 @@
 import type { BackendStat } from "@kvorum/backends";
 import { goDuration, humanBytes } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { ProgressBar } from "@kvorum/base/progress";
 import type {
   defragmentDataDir,
   OpenedToDefragment,
@@ -10,7 +9,7 @@ import type {
 import { failure } from "../cli/ctl-error.ts";
 import { flag } from "../cli/flags.ts";
 import type { Io } from "../cli/io.ts";
-import { type ConsoleField, consoleLine } from "./console-line.ts";
+import { type ConsoleField, consoleLine, consoleProgress } from "./console-line.ts";
 import { utlVerb } from "./context.ts";
 import { asOwner } from "./owner/as-owner.ts";
 import { backendFlag, stoppedMember } from "./stopped-member.ts";
@@ -44,7 +43,7 @@ async function defragment(
 ): Promise<void> {
   const startMs = nodeClock.nowMs();
   let before: OpenedToDefragment | undefined;
-  const bar = new ProgressBar(io.stderr, "defrag");
+  const bar = consoleProgress(io, "defrag");
   let after: BackendStat;
   try {
     after = await run({

@@ -1,15 +1,13 @@
 import { loadEngine } from "@kvorum/backends";
 import { parseBackupUrl } from "@kvorum/backup";
-import { humanBytes, messageOf } from "@kvorum/base";
+import { messageOf } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import { ProgressBar } from "@kvorum/base/progress";
 import type { Plan, PlanContext, RepairReport, SourceContext } from "@kvorum/server/repair";
 import { engineOf, loadStoredEngine, readStoredEngine } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
 import { type FlagValues, flag } from "../cli/flags.ts";
-import type { Io } from "../cli/io.ts";
 import { archiveFlags, withArchive } from "./backup/archive-access.ts";
-import { consoleLine, consoleWarning } from "./console-line.ts";
+import { consoleProgress, consoleWarning } from "./console-line.ts";
 import { type UtlContext, utlVerb } from "./context.ts";
 import { asOwner } from "./owner/as-owner.ts";
 import { lockWithin } from "./stopped-member.ts";
@@ -31,9 +29,6 @@ const flags = {
 
 type Given = FlagValues<typeof flags>;
 type Planner = (context: PlanContext & SourceContext) => Promise<Plan>;
-
-/** How often progress is logged where no terminal shows a bar. */
-const PROGRESS_LINE_MS = 5_000;
 
 export const repair = utlVerb({
   name: "repair",
@@ -83,7 +78,7 @@ async function repairMember(
   const { repairDataDir } = await import("@kvorum/server/repair");
   const { interrupted: signal } = io;
   const location = { dataDir: given["data-dir"], walDir: given["wal-dir"] || undefined };
-  const progress = progressDisplay(io);
+  const progress = consoleProgress(io, "repair");
   const work = async () =>
     repairDataDir({
       ...location,
@@ -95,7 +90,7 @@ async function repairMember(
       signal,
       lockDirectory: (directory) => lockWithin(directory, globals.timeout, signal),
       warn: (message) => consoleWarning(io, message),
-      onProgress: progress.update,
+      onProgress: (doneBytes, totalBytes) => progress.update(doneBytes, totalBytes),
     });
   try {
     return await asOwner({ ...location, backends: [given.backend], inputs }, work);
@@ -123,23 +118,6 @@ async function loadMemberEngine({ "data-dir": dataDir, backend }: Given) {
     throw new CtlError("error", `${what}: repair it first, then use kvorumutl convert`);
   }
   return loadStoredEngine(stored, { named, howToName: "--backend PATH_OR_PACKAGE" });
-}
-
-function progressDisplay(io: Io) {
-  const bar = new ProgressBar(io.stderr, "repair");
-  let lineDueMs = 0;
-  return {
-    update(doneBytes: number, totalBytes: number): void {
-      bar.update(doneBytes, totalBytes);
-      if (io.stderr.isTerminal || nodeClock.nowMs() < lineDueMs) return;
-      lineDueMs = nodeClock.nowMs() + PROGRESS_LINE_MS;
-      consoleLine(
-        io,
-        `building a new store: ${humanBytes(doneBytes)} of ${humanBytes(totalBytes)}`,
-      );
-    },
-    stop: () => bar.stop(),
-  };
 }
 
 function conclusion(given: Given, report: RepairReport): string {

@@ -2,13 +2,12 @@ import { join } from "node:path";
 import { ENGINE_NAMES, loadEngine, lockDirectory, OPTIONAL_ENGINE_NAMES } from "@kvorum/backends";
 import { hexId } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import { ProgressBar } from "@kvorum/base/progress";
 import { type RestoreOptions, type RestoreReport, restoreSnapshot } from "@kvorum/server/storage";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
 import { type FlagValues, flag } from "../cli/flags.ts";
 import type { Io } from "../cli/io.ts";
 import type { Invocation } from "../cli/verb.ts";
-import { consoleLine } from "./console-line.ts";
+import { consoleLine, consoleProgress } from "./console-line.ts";
 import { utlVerb } from "./context.ts";
 import { restoreAsOwner } from "./owner/as-owner.ts";
 import { warnOfAlarms } from "./restored-alarms.ts";
@@ -123,7 +122,7 @@ export async function restoreMember(io: Io, file: string, given: Given): Promise
   };
   consoleLine(io, "restoring snapshot", places);
   let report: RestoreReport;
-  const bar = new ProgressBar(io.stderr, "restore");
+  const bar = consoleProgress(io, "restore");
   let interrupted: AbortSignal | undefined;
   const onProgress = ({ doneBytes, totalBytes }: { doneBytes: number; totalBytes: number }) => {
     // Requested only now: until there is a store to remove, a signal may simply end the process.

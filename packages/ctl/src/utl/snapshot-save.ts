@@ -2,13 +2,12 @@ import { realpath } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
 import type { BoltStream } from "@kvorum/backends/boltfile";
 import { nodeClock } from "@kvorum/base/node";
-import { ProgressBar } from "@kvorum/base/progress";
 import type { ExportOptions, ExportReport } from "@kvorum/server/offline";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
 import { flag } from "../cli/flags.ts";
 import type { Io } from "../cli/io.ts";
 import { refuseSpecialFile, writeSnapshotFile } from "../output/snapshot-file.ts";
-import { consoleWarning } from "./console-line.ts";
+import { consoleProgress, consoleWarning } from "./console-line.ts";
 import { utlVerb } from "./context.ts";
 import { asOwner } from "./owner/as-owner.ts";
 import { refuseLinksTo } from "./owner/path-walk.ts";
@@ -119,7 +118,7 @@ async function* withProgress(
   { chunks, memory, totalBytes }: BoltStream,
   interrupted: AbortSignal,
 ): AsyncIterable<Uint8Array> {
-  using bar = new ProgressBar(io.stderr, "snapshot");
+  using bar = consoleProgress(io, "snapshot");
   let doneBytes = 0;
   for await (const chunk of chunks) {
     if (interrupted.aborted) throw canceled();

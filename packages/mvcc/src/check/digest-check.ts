@@ -9,7 +9,7 @@ import {
   StoreDigest,
   verifiedScan,
 } from "@kvorum/backends/digest";
-import { equalBytes, utf8 } from "@kvorum/base";
+import { equalBytes, type OnProgress, utf8 } from "@kvorum/base";
 import { withScan } from "../buffer/timed-view.ts";
 import { lossError } from "../error.ts";
 import { requireBytes } from "../record/stored-value.ts";
@@ -19,6 +19,8 @@ export interface CheckOptions {
   readonly buckets?: readonly Bucket[];
   /** Ends the check after its current batch; it then rejects with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
+  /** Counts the records of bucket "key". */
+  readonly onProgress?: OnProgress;
 }
 
 /** All buckets but that of the revisions. */
@@ -42,13 +44,14 @@ export async function checkStore(view: View, options: CheckOptions = {}): Promis
 export async function compareBuckets(
   view: View,
   expected: StoreDigest | undefined,
-  { buckets = BUCKETS, signal }: CheckOptions,
+  { buckets = BUCKETS, signal, onProgress }: CheckOptions,
 ): Promise<StoreDigest> {
   const comparison = { expected, found: new StoreDigest(), errorOf: lossError };
   for (const bucket of buckets) {
     for await (const batch of comparedBatches(bucket, view.scan(bucket), comparison)) {
       signal?.throwIfAborted();
       batch.packed?.recycle?.();
+      onProgress?.(comparison.found.count("key"), expected?.count("key") ?? 0);
     }
   }
   return comparison.found;

@@ -1,4 +1,4 @@
-import type { MainRevision } from "@kvorum/base";
+import { type MainRevision, progressLines } from "@kvorum/base";
 import { MvccError } from "../error.ts";
 import { limits } from "../limits.ts";
 import { decodeMetaRevision, encodeRevisionKey } from "../record/revision-key.ts";
@@ -220,7 +220,10 @@ export class Compactor {
       () => dead.sortSome(limits.compactionSortStep) && saving.next().done === true,
       () => this.#checkRunning(),
     );
-    const { batchLimit, sleepMs: shortestMs } = this.#options;
+    const { batchLimit, sleepMs: shortestMs, log } = this.#options;
+    const lines = progressLines(clock, "records", (fields) =>
+      log?.("compaction in progress", fields),
+    );
     for (let from = 0; from < dead.count;) {
       const end = Math.min(dead.count, from + batchLimit);
       let workMs = (end - from) * limits.compactionDeletionMs;
@@ -241,6 +244,7 @@ export class Compactor {
         from = to;
         if (from < end) await pace.turn();
       }
+      lines(from, dead.count);
       await pace.pause(workMs, { shortestMs });
     }
   }

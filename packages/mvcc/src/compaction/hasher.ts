@@ -1,9 +1,10 @@
 import { apiError } from "@kvorum/api";
 import type { Bucket } from "@kvorum/backends";
-import { type MainRevision, turn, utf8 } from "@kvorum/base";
+import { type MainRevision, progressLines, turn, utf8 } from "@kvorum/base";
 import { verifiedView } from "../check/digest-check.ts";
 import { limits } from "../limits.ts";
 import { BatchCursor } from "../record/batch-cursor.ts";
+import type { StoreOptions } from "../store-options.ts";
 import type { StoreState } from "../store-state.ts";
 import { CrcGatherer, findKept, RevisionHasher } from "./revision-hasher.ts";
 
@@ -38,13 +39,15 @@ export interface HashCaller {
  */
 export class Hasher {
   readonly #state: StoreState;
+  readonly #log: StoreOptions["log"];
   /** By ascending revision. */
   #compactionHashes: RevisionHash[] = [];
   /** Running hashes of revisions below this one are aborted. */
   #wantedFrom = 0;
 
-  constructor(state: StoreState) {
+  constructor(state: StoreState, log: StoreOptions["log"]) {
     this.#state = state;
+    this.#log = log;
   }
 
   /** Aborts, with "compacted", the hashes that block the compactions requested so far. */
@@ -130,11 +133,15 @@ export class Hasher {
         });
         const hasher = new RevisionHasher({ ...hashed, ...kept });
         const totalBytes = records.sizes.heldBytes;
+        const lines = progressLines(clock, "bytes", (fields) =>
+          this.#log?.("hash in progress", { revision, ...fields }),
+        );
         let readBytes = 0;
         for await (const batch of view.scan("key")) {
           this.#checkWanted(caller);
           if (revision >= 0 && revision < this.#wantedFrom) throw apiError("compacted");
           caller?.onProgress?.(readBytes, totalBytes);
+          lines(readBytes, totalBytes);
           const cursor = new BatchCursor(batch);
           for (let i = 0; i < cursor.count; i++) {
             cursor.moveTo(i);

@@ -1,6 +1,6 @@
 import type { Backend, View } from "@kvorum/backends";
 import { CONSISTENT_INDEX_KEY, StoreDigest } from "@kvorum/backends/digest";
-import { latin1ToBytes, rethrowInvariant, utf8 } from "@kvorum/base";
+import { latin1ToBytes, type OnProgress, rethrowInvariant, utf8 } from "@kvorum/base";
 import type { RecordStore } from "../buffer/record-store.ts";
 import { compareBuckets, SMALL_BUCKETS } from "../check/digest-check.ts";
 import { checkedView } from "../check/size-check.ts";
@@ -34,6 +34,8 @@ export interface RestoreOptions {
   readonly onGap?: ((gap: RevisionGap) => void) | undefined;
   /** Aborts the reading of records, which may take minutes in a large store. */
   readonly signal?: AbortSignal | undefined;
+  /** Counts the records, if all are read. */
+  readonly onProgress?: OnProgress;
 }
 
 export interface RestoredStore {
@@ -152,7 +154,9 @@ async function readVerified(
   if (isResumed && stored !== undefined) return resumed;
   const restorer = new Restorer(records.sizes);
   const whole = isResumed ? await checkedView(sizes, async () => view) : view;
-  const index = await restorer.scan(whole, signal);
+  const index = await restorer.scan(whole, signal, () =>
+    options.onProgress?.(records.sizes.heldCount, stored?.count("key") ?? 0),
+  );
   records.sizes.addTo(found);
   const difference = stored?.differenceOf(found, "key");
   if (difference !== undefined) throw lossError(difference);

@@ -73,12 +73,13 @@ export class Restorer {
   }
 
   /** An engine that is still to be checked is whole at the end of the scan. */
-  async scan(view: FastView, signal?: AbortSignal): Promise<TreeIndex> {
+  async scan(view: FastView, signal?: AbortSignal, onBatch?: () => void): Promise<TreeIndex> {
     const start = encodeRevisionKey(Math.max(0, this.#knownUpTo), 0);
     for await (const batch of view.scan("key", { start })) {
       signal?.throwIfAborted();
       this.add(batch);
       batch.packed?.recycle?.();
+      onBatch?.();
     }
     return this.end();
   }

@@ -1,6 +1,6 @@
 // The full check of a store that may be corrupt in records that a start would skip.
 
-import { messageOf, REPAIR_MEMBER } from "@kvorum/base";
+import { messageOf, progressLines, REPAIR_MEMBER } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.ts";
 import { StorageError } from "../data-dir/storage-error.ts";
@@ -24,10 +24,10 @@ const DIED_UNCHECKED = "the last process died before it had checked the records 
  * @throws BackendError "CORRUPT" | MvccError "LOST" | StorageError "DIVERGED"; the note stays then
  */
 export async function checkSuspectStore(
-  options: Options,
+  options: Options & Pick<MemberOptions, "clock">,
   { dataDir, backend, isNew }: Pick<OpenedDisk, "dataDir" | "backend" | "isNew">,
 ): Promise<void> {
-  const { fs, logger, signal } = options;
+  const { fs, clock, logger, signal } = options;
   const exists = async (path: string) => (await fs.stat(path)) !== undefined;
   const note = await readCorruptionNote({ fs, dataDir });
   if (backend.capabilities.persistent && !isNew) refuseDiverged(dataDir, note);
@@ -35,9 +35,12 @@ export async function checkSuspectStore(
     note?.error ?? ((await exists(memberPath(dataDir, "unchecked"))) ? DIED_UNCHECKED : undefined);
   if (reason !== undefined && !isNew) {
     logger.warn("checking the whole store before serving", { reason });
+    const onProgress = progressLines(clock, "records", (fields) =>
+      logger.info("check of the store in progress", fields),
+    );
     const view = await backend.view();
     try {
-      await checkStore(view, signal && { signal });
+      await checkStore(view, { signal, onProgress });
     } finally {
       await view.close();
     }

@@ -1,4 +1,5 @@
 import { type Backend, BackendError } from "@kvorum/backends";
+import { progressLines } from "@kvorum/base";
 import type { MemberOptions } from "./member-options.ts";
 
 /**
@@ -26,8 +27,14 @@ export async function defragmentAtStart(
   logger.info("starting defragment", fields);
   const startMs = clock.nowMs();
   const maySkipPauses = () => true;
+  const lines = progressLines(clock, "bytes", (progress) =>
+    logger.info("defragment in progress", progress),
+  );
   try {
-    await backend.defragment(() => options.signal?.throwIfAborted(), maySkipPauses);
+    await backend.defragment(({ doneBytes, totalBytes }) => {
+      options.signal?.throwIfAborted();
+      lines(doneBytes, totalBytes);
+    }, maySkipPauses);
   } catch (error) {
     if (!(error instanceof BackendError) || error.code !== "NO_SPACE") throw error;
     // Throws if the store has failed; one that has only refused goes on.

@@ -85,6 +85,15 @@ export function readHeader(bytes: Buffer): BlockHeader {
   return header;
 }
 
+/** The number of records in a chunk that `writeBlocks` has made, which holds whole blocks. */
+export function recordsIn(chunk: Buffer): number {
+  let records = 0;
+  for (let at = 0; at < chunk.length; at += BLOCK_HEADER_BYTES + chunk.readUInt32LE(at)) {
+    records += chunk.readUInt32LE(at + 8);
+  }
+  return records;
+}
+
 export function corruptStream(what: string): BackendError {
   return new BackendError("FORMAT", `snapshot of a member: ${what}`);
 }

@@ -73,7 +73,7 @@ export async function measureMemory(context: CtlContext, options: DatascaleOptio
   io.stdout.write(
     `Start data scale check for work load [${what}, ${clients.length} concurrent clients].\n`,
   );
-  const bar = new ProgressBar(io.stderr, "check", String);
+  const bar = new ProgressBar(io.stderr, "check", { amount: String });
   let done = 0;
   const { errors } = await runLoad({
     clients,

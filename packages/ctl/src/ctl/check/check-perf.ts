@@ -52,7 +52,9 @@ export const checkPerf = ctlVerb({
     const clients = await openClients(context, model.clients);
     const [first] = clients;
     await requireNoKeys(first!, flags.prefix);
-    const bar = new ProgressBar(context.io.stderr, "check", (seconds) => `${seconds} s`);
+    const bar = new ProgressBar(context.io.stderr, "check", {
+      amount: (seconds) => `${seconds} s`,
+    });
     const startMs = nodeClock.nowMs();
     const second = nodeClock.every(1_000, () => {
       const seconds = Math.round((nodeClock.nowMs() - startMs) / 1_000);

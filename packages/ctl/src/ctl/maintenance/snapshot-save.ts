@@ -1,5 +1,5 @@
 import { apiErrorText } from "@kvorum/api";
-import { goDuration, humanBytes, messageOf } from "@kvorum/base";
+import { goDuration, humanBytes, messageOf, progressLines } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { SnapshotChunk } from "@kvorum/client";
@@ -53,10 +53,8 @@ async function save(
   const transfer: Transfer = { endpoint, version: "", sizeBytes: 0 };
   const startMs = nodeClock.nowMs();
   try {
-    // A transfer has no time limit unless one was asked for.
-    const timeoutMs = context.isSet("command-timeout") ? context.timeoutMs : undefined;
     const chunks = client.maintenance.snapshot({
-      timeoutMs,
+      timeoutMs: context.wholeStoreTimeoutMs,
       acceptStale,
       signal: context.io.interrupted,
     });
@@ -94,7 +92,10 @@ async function* fetched(
   transfer: Transfer,
 ): AsyncGenerator<Uint8Array> {
   logLine(io, "info", "fetching snapshot", { endpoint: transfer.endpoint });
-  using bar = new ProgressBar(io.stderr, "snapshot");
+  const lines = progressLines(nodeClock, "bytes", (fields) =>
+    logLine(io, "info", "snapshot in progress", fields),
+  );
+  using bar = new ProgressBar(io.stderr, "snapshot", { lines });
   for await (const chunk of chunks) {
     transfer.version ||= chunk.version;
     yield chunk.blob;

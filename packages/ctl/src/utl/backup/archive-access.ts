@@ -5,6 +5,7 @@ import { claimFile, loadEngine } from "@kvorum/backends";
 import {
   Archive,
   type ArchiveOptions,
+  logSteps,
   type OpenReplica,
   openTarget,
   type Progress,
@@ -32,8 +33,6 @@ export const archiveFlags = {
   "backup-s3-ca-file": flag.string("CA file to verify the S3 server's certificate"),
 } as const;
 
-/** How often progress is logged where no terminal shows a bar. */
-const PROGRESS_LINE_MS = 10_000;
 /** Prefetched objects fail together, and one line says it for all. */
 const RETRY_LINE_MS = 1_000;
 
@@ -177,24 +176,21 @@ async function removeAbandoned(io: Io, parent: string): Promise<void> {
 
 function progressDisplay(io: Io): Pick<Workspace, "onProgress" | "endProgress"> {
   let shown: { readonly step: Progress["step"]; readonly bar: ProgressBar } | undefined;
-  let lineDueMs = 0;
+  const log = logSteps(nodeClock, (message, fields) => consoleLine(io, message, fields));
   const endProgress = (): void => {
     shown?.bar.stop();
     shown = undefined;
   };
   const onProgress = ({ step, done, total }: Progress): void => {
-    const isBase = step === "base";
     if (step !== shown?.step) {
       endProgress();
-      shown = { step, bar: new ProgressBar(io.stderr, step, isBase ? undefined : String) };
-      lineDueMs = 0;
+      shown = {
+        step,
+        bar: new ProgressBar(io.stderr, step, step === "base" ? {} : { amount: String }),
+      };
     }
     shown.bar.update(done, total);
-    if (io.stderr.isTerminal || nodeClock.nowMs() < lineDueMs) return;
-    lineDueMs = nodeClock.nowMs() + PROGRESS_LINE_MS;
-    if (isBase) consoleLine(io, "loading a base", { bytes: done, of: total });
-    else if (step === "times") consoleLine(io, "checking the times", { bases: done, of: total });
-    else consoleLine(io, "replaying the log", { revisions: done, of: total });
+    if (!io.stderr.isTerminal) log({ step, done, total });
   };
   return { onProgress, endProgress };
 }

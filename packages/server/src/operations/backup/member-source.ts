@@ -24,6 +24,7 @@ import type { MemberParts } from "../../boot/open-member.ts";
 import { endWith } from "../../data-dir/snapshot/end-with.ts";
 import { paceSnapshot } from "../../data-dir/snapshot/pace-snapshot.ts";
 import { sendStore } from "../../data-dir/snapshot/send-store.ts";
+import { withProgress } from "../../data-dir/snapshot/with-progress.ts";
 import { readPosition } from "../../data-dir/stores/position.ts";
 import { listSegments } from "../../data-dir/wal/read-wal.ts";
 import type { Consensus } from "../../replication/consensus/consensus.ts";
@@ -212,7 +213,12 @@ export class MemberSource implements BackupSource {
     const watched = endWith(chunks, async (failure) => this.#member.noticeCorruption(failure));
     return {
       state,
-      chunks: paceSnapshot(watched, { clock, requests }),
+      chunks: withProgress(paceSnapshot(watched, { clock, requests }), {
+        clock,
+        unit: "records",
+        total: buffered.sizes.heldCount,
+        log: (fields) => options.logger.info("backup base in progress", fields),
+      }),
       recycle: (chunk) => memory.give(chunk),
       close: async () => void (await chunks.return()),
     };

@@ -2,6 +2,7 @@ import { etcdserverpb, raftinternalpb } from "@kvorum/api";
 import {
   type Archive,
   endOfOpening,
+  logSteps,
   type Newest,
   type OpenReplica,
   restore,
@@ -47,6 +48,7 @@ export async function stageRestore(staging: Staging, newest: Newest): Promise<Ta
     openReplica,
     point: { kind: "newest" },
     timeline: newest.timeline,
+    onProgress: logSteps(clock, (message, fields) => logger.info(message, fields)),
     onWarning: (warning) => logger.warn("the backup has a flaw", { warning }),
   });
   let keepsFiles = false;

@@ -1,5 +1,5 @@
-import { type Clock, humanBytes, type Timer } from "@kvorum/base";
-import { ProgressBar, type Terminal, timeLeftText } from "@kvorum/base/progress";
+import { type Clock, humanBytes, type Timer, timeLeftText } from "@kvorum/base";
+import { ProgressBar, type Terminal } from "@kvorum/base/progress";
 import { COPY_TO_READ_TIME, RATE_WINDOW_MS_MIN, STATUS_INTERVAL_MS } from "./limits.ts";
 
 /** Each step passes over the whole store once, in this order. */

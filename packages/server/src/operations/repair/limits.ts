@@ -22,7 +22,7 @@ export const repairLimits = {
   retryMsMax: 60_000,
   /** How often the log repeats why a member waits for a source. */
   reminderMs: 60_000,
-  /** How often the log reports a transfer's progress. */
+  /** How often the host is told a repair's status. */
   progressMs: 5_000,
   /**
    * How long a donor may take from agreeing to send its store until the first bytes arrive.

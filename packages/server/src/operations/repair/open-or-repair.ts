@@ -2,7 +2,14 @@
 // begins again. Meanwhile the member runs no Raft and serves no clients, so its cluster sees it as
 // down.
 
-import { goDuration, humanBytes, messageOf, shellWord, withoutRemedy } from "@kvorum/base";
+import {
+  goDuration,
+  humanBytes,
+  messageOf,
+  progressLines,
+  shellWord,
+  withoutRemedy,
+} from "@kvorum/base";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { openMemberDataDir } from "../../boot/open-disk.ts";
 import type { DataDir } from "../../data-dir/data-dir.ts";
@@ -105,7 +112,6 @@ class StartRepair {
   readonly #reason: string;
   readonly #peers: PeerSource;
   #status = "reading the WAL";
-  #isTransferring = false;
 
   constructor(parts: StartRepairOptions) {
     this.#parts = parts;
@@ -125,10 +131,7 @@ class StartRepair {
     const why = publicReason(this.#reason);
     options.phase.enter("repairing", () => `the store is being repaired (${why}): ${this.#status}`);
     this.#show();
-    const timer = clock.every(repairLimits.progressMs, () => {
-      if (this.#isTransferring) logger.info("repair in progress", { status: this.#status });
-      this.#show();
-    });
+    const timer = clock.every(repairLimits.progressMs, () => this.#show());
     try {
       const outcome = await this.#repair();
       const took = goDuration(Math.round(clock.nowMs() - startMs));
@@ -155,7 +158,6 @@ class StartRepair {
         remedy: this.#remedy(),
         onWait: (why, { isNews }) => {
           this.#status = `waiting for a source: ${why}`;
-          this.#isTransferring = false;
           if (isNews) options.logger.error("waiting for a source to repair the store", { why });
         },
       }));
@@ -184,10 +186,13 @@ class StartRepair {
     // The limit on repairs doesn't apply to a deleted store that a complete WAL can rebuild.
     const isRebuild = wal.isComplete && (await fs.stat(dataDir.engineDirectory)) === undefined;
     if (loop !== undefined && !isRebuild) throw new RepairError("REFUSED", loop);
+    const lines = progressLines(clock, "bytes", (fields) =>
+      options.logger.info("repair in progress", fields),
+    );
     const onProgress = (doneBytes: number, totalBytes: number): void => {
       const total = humanBytes(Math.max(doneBytes, totalBytes));
       this.#status = `building a new store, ${humanBytes(doneBytes)} of about ${total}`;
-      this.#isTransferring = true;
+      lines(doneBytes, totalBytes);
     };
     return { ...member, settings: options, wal, clock, evidence, signal, onProgress };
   }

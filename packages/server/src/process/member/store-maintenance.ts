@@ -2,6 +2,7 @@ import { join } from "node:path";
 import { apiError, etcdserverpb } from "@kvorum/api";
 import type { DefragmentProgress } from "@kvorum/backends";
 import type { BoltStream } from "@kvorum/backends/boltfile";
+import { progressLines } from "@kvorum/base";
 import { checkedView } from "@kvorum/mvcc";
 import type { SnapshotStream } from "../../api/rpc/snapshot.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
@@ -75,11 +76,15 @@ export class StoreMaintenance {
     const { clock, logger, metrics } = this.#options.member;
     const startMs = clock.nowMs();
     logger.info("starting defragment");
+    const lines = progressLines(clock, "bytes", (fields) =>
+      logger.info("defragment in progress", fields),
+    );
     try {
       await this.#compactionsDone();
       await this.#options.opened.backend.defragment((progress) => {
         this.#refuseWhenStopping();
         this.#progress = progress;
+        lines(progress.doneBytes, progress.totalBytes);
       }, this.#urgencyRule(isUrgent));
     } catch (error) {
       this.#options.onScanError?.(error);

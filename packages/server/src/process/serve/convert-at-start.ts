@@ -1,7 +1,7 @@
 // A start whose --backend differs from the data directory's engine converts the store first.
 import { loadEngine, shownBackend } from "@kvorum/backends";
-import { goDuration, humanBytes, messageOf } from "@kvorum/base";
-import { type Terminal, timeLeftText } from "@kvorum/base/progress";
+import { goDuration, humanBytes, messageOf, timeLeftText } from "@kvorum/base";
+import type { Terminal } from "@kvorum/base/progress";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import type { StoredEngine } from "../../data-dir/stores/engine-file.ts";
 import { loadStoredEngine } from "../../data-dir/stores/stored-engine.ts";

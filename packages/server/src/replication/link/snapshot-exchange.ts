@@ -15,6 +15,7 @@ import { MEMBER_PATIENCE_MS } from "../../data-dir/snapshot/limits.ts";
 import { RecordBound } from "../../data-dir/snapshot/record-bound.ts";
 import { saveDatabase } from "../../data-dir/snapshot/save-snapshot.ts";
 import { type ArrivingStore, sendStore } from "../../data-dir/snapshot/send-store.ts";
+import { withProgress } from "../../data-dir/snapshot/with-progress.ts";
 import {
   type InstallContext,
   saveReceivedDatabase,
@@ -245,7 +246,14 @@ export class SnapshotExchange {
     transport.sendSnapshot(complete.message, {
       form,
       totalBytes: content.totalBytes,
-      chunks: this.#withinTerm(message, chunks),
+      chunks: withProgress(this.#withinTerm(message, chunks), {
+        clock: member.clock,
+        ...(form === "records"
+          ? { unit: "records", total: opened.buffered.sizes.heldCount }
+          : { unit: "bytes", total: content.totalBytes }),
+        log: (fields) =>
+          member.logger.info("snapshot in progress", { "remote-peer-id": hexId(to), ...fields }),
+      }),
       recycle: (chunk) => content.memory.give(chunk),
       close: () => this.#endSending(chunks, index),
     });
