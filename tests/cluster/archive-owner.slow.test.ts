@@ -77,6 +77,7 @@ test("a restore is announced, fences the former cluster, and can be undone by a 
   await expect(older.kv.put("key", "lost")).rejects.toThrow(remedies);
   for (const path of ["health", "readyz", "v2/keys/key"])
     expect((await fetch(`http://${endpointOf(late)}/${path}`)).status, path).toBe(503);
+  expect(cluster.logs[0]).not.toContain("/health");
   await restored.stop();
   expect((await backupVerb("list", url)).stdout).toMatch(
     /released the archive.*\n.*revision 2 as of/,

@@ -26,6 +26,7 @@ export function healthOf(
     alarms: () => opened.alarms.list().map(({ alarm }) => alarmName(alarm)),
     hasLeader: () => node.leader !== 0n,
     isLearner: () => node.isLearner,
+    fence: () => phase.fence,
     serializableRead: async () => {
       await opened.store.range(PROBE);
     },

@@ -17,6 +17,8 @@ export interface HealthOptions {
 }
 
 const PLAIN_TEXT = "text/plain; charset=utf-8";
+/** A fenced member repeats the remedies in its log. Lines for each probe would bury them. */
+const FENCED = "FENCED: ";
 
 /** GET /health: one verdict for old monitors, alarms first, then the leader, then a read. */
 export async function serveHealth(
@@ -39,7 +41,8 @@ export async function serveHealth(
   }
   counters.healthFailures.cell().value++;
   respondError(response, 503, body);
-  logger.warn("/health error", { output: body, "status-code": 503 });
+  if (!reason.startsWith(FENCED))
+    logger.warn("/health error", { output: body, "status-code": 503 });
 }
 
 /** Why the node is not healthy, or "". */
@@ -50,6 +53,8 @@ export async function findReason(
   const { node, requestTimeoutMs, logger } = options;
   const excluded = query.getAll("exclude");
   const isSerializable = query.get("serializable") === "true";
+  const fence = isSerializable ? undefined : node.fence?.();
+  if (fence !== undefined) return FENCED + fence;
   const alarm = node.alarms().find((name) => !excluded.includes(name));
   if (alarm !== undefined) {
     logger.warn("serving /health false due to an alarm", { alarm });

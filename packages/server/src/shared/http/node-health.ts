@@ -7,6 +7,8 @@ export interface NodeHealth {
   /** Whether a leader is known. */
   hasLeader(): boolean;
   isLearner(): boolean;
+  /** Why the member serves no clients although its ports are open, if its cluster is fenced. */
+  fence?(): string | undefined;
   /** Reads something from the local store. @throws an error whose message is shown */
   serializableRead(): Promise<void>;
   /** Reads through the cluster. @throws an error whose message is shown, also on the time-out */
