@@ -225,7 +225,10 @@ describe("a member's archive", () => {
     );
     const { stderr } = await backupVerb("restore", url, ...output);
     expect(stderr).toMatch(/several timelines.*ends at revision 4,.*ends at revision 104,/s);
-    expect(await backupJson("verify", url)).toMatchObject({ problems: [], ranges: [{}, {}] });
+    // The exit code depends on whether the member has run long enough to claim the archive.
+    const { code, stdout } = await backupVerb("verify", url, "-w", "json");
+    const restoreAtStart = { goesAhead: code === 0 };
+    expect(JSON.parse(stdout)).toMatchObject({ problems: [], ranges: [{}, {}], restoreAtStart });
   });
 });
 
