@@ -205,7 +205,7 @@ export class CheckedStore {
     return () => {
       const { writtenBytes = 0 } = usedBetween(before, processUsage(process.pid));
       const perRecord = writtenBytes / (this.#revisions - from);
-      // Fewer bytes than can't be compressed mean that the writes bypassed this process's counters.
+      // A count below the incompressible size means that writes bypassed this process's counters.
       const isSeen = perRecord >= Math.max(1, this.#options.entropy * this.#options.valueBytes);
       return isSeen ? perRecord / this.recordBytes : undefined;
     };

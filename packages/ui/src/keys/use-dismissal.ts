@@ -2,8 +2,8 @@ import type { RefObject } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
 
 /**
- * The keyboard's part in a question: its safe button gets the focus, and Escape presses that button
- * wherever the focus is.
+ * Keyboard handling for a confirmation dialog. Its safe button gets the focus, and Escape presses
+ * that button wherever the focus is.
  * @returns the button's `ref`, and its handler, which gives the focus back to where it was
  */
 export function useDismissal(

@@ -76,7 +76,7 @@ export const LEVELDB_RECLAIM_PARTS = 16;
 /** The bytes that a deletion counts for; LevelDB doesn't know its size. Source: a small object. */
 export const LEVELDB_DELETED_BYTES = 1 << 10;
 
-/** A longer commit to LevelDB is huge. Source: a full commit, and one large request. */
+/** Commits above this size count as huge. Source: a full commit, and one large request. */
 export const LEVELDB_HUGE_BATCH_BYTES = 10 << 20;
 
 /**
