@@ -27,6 +27,8 @@ peer-transport-security:
 
 # Keeps as many past revisions as fit into the quota.
 auto-compaction-mode: space
+# As kubeadm sets it. It keeps an API server's idle watches ahead of compactions.
+watch-progress-notify-interval: 5s
 
 # Or s3://BUCKET/PREFIX.
 backup-url: file:///mnt/backup
