@@ -23,6 +23,7 @@ export { cleanUpAfter } from "./fs/clean-up-after.ts";
 export type { File, FileSystem } from "./fs/file-system.ts";
 export { movedText } from "./fs/held-directories.ts";
 export { FREE_STEP_BYTES, freeInSteps, removeInSteps } from "./fs/remove-in-steps.ts";
+export { removeIfPresent, replaceFile } from "./fs/small-files.ts";
 export { syncNames, syncPath } from "./fs/sync-names.ts";
 export { writeGathered } from "./fs/write-gathered.ts";
 export { isError, messageOf, stackOf } from "./message-of.ts";

@@ -6,6 +6,7 @@ import {
   type FileSystem,
   type MemoryFileSystem,
   messageOf,
+  removeIfPresent,
 } from "@kvorum/base";
 import type { Entry, Message } from "@kvorum/raft";
 import type { MemberOptions } from "../../../packages/server/src/boot/member-options.ts";
@@ -182,7 +183,7 @@ export class Machine {
   /** Leaves an empty directory in place of the data directory. No process may run. */
   async unmount(): Promise<void> {
     const fs = this.node.fileSystem;
-    if ((await fs.stat(VOLUME)) !== undefined) await fs.remove(VOLUME, { recursive: true });
+    await removeIfPresent(fs, VOLUME, { recursive: true });
     await fs.makeDirectory(VOLUME);
     await fs.syncDirectory("/");
     this.mount();

@@ -13,6 +13,7 @@ import {
   createPrng,
   MemoryFileSystem,
   type Prng,
+  removeIfPresent,
   SimulatedClock,
   utf8,
 } from "@kvorum/base";
@@ -27,11 +28,7 @@ import { contentOf, ForgetfulEngine, nameOf } from "../testing/forgetful-engine.
 import { FakeLeases } from "../testing/open-store.ts";
 import { RandomRequests } from "../testing/random-requests.ts";
 import { copyOf, mortal, settled } from "../testing/simulated-process.ts";
-import {
-  INDEX_ENDING,
-  removeIfPresent,
-  TOMBSTONES_ENDING,
-} from "./checkpoint/checkpoint-location.ts";
+import { INDEX_ENDING, TOMBSTONES_ENDING } from "./checkpoint/checkpoint-location.ts";
 import { scrubStore } from "./scrub-store.ts";
 
 const UNPACED = { clock: nodeClock, pauseFactor: () => 0, isStopped: () => false };

@@ -1,6 +1,6 @@
 // The full check of a store that may be corrupt in records that a start would skip.
 
-import { messageOf, progressLines, REPAIR_MEMBER } from "@kvorum/base";
+import { messageOf, progressLines, REPAIR_MEMBER, removeIfPresent } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import { checkpointPath, type DataDirPaths, memberPath } from "../data-dir/data-dir-paths.ts";
 import { StorageError } from "../data-dir/storage-error.ts";
@@ -64,7 +64,7 @@ export async function removeUncheckedMark(options: Options, dataDir: DataDirPath
   const { fs } = options;
   const path = memberPath(dataDir, "unchecked");
   try {
-    if ((await fs.stat(path)) !== undefined) await fs.remove(path);
+    await removeIfPresent(fs, path);
   } catch (error) {
     // A stop ends the background check, so two calls may overlap.
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") warnOf(options)(error);

@@ -7,7 +7,7 @@
 //   note       yes           any         Kvorum's
 
 import { join } from "node:path";
-import { type FileSystem, systemCode } from "@kvorum/base";
+import { type FileSystem, removeIfPresent, systemCode } from "@kvorum/base";
 import type { DataDirPaths } from "./data-dir-paths.ts";
 import { memberPath, SNAP_FILES } from "./data-dir-paths.ts";
 import { fromSystemError, StorageError } from "./storage-error.ts";
@@ -162,7 +162,7 @@ export async function keepEtcdOut(fs: FileSystem, paths: DataDirPaths): Promise<
   else if (await isKeepOut(fs, database)) await linkToNote(fs, paths);
   await fs.syncDirectory(paths.snapDirectory);
   const mark = memberPath(paths, "switching");
-  if ((await fs.stat(mark)) !== undefined) await fs.remove(mark);
+  await removeIfPresent(fs, mark);
 }
 
 /** Replaces snap/db in one step: half a text would be taken for etcd's. The caller syncs. */

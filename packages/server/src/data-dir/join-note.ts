@@ -1,6 +1,6 @@
 // The note of a member that is joining or founding a cluster with --join; join.proto has its fields.
 import { joinpb } from "@kvorum/api";
-import type { FileSystem } from "@kvorum/base";
+import { type FileSystem, replaceFile } from "@kvorum/base";
 import { type DataDirPaths, memberPath } from "./data-dir-paths.ts";
 import { StorageError } from "./storage-error.ts";
 
@@ -31,8 +31,7 @@ export async function writeJoinNote(
   note: Partial<joinpb.JoinNote>,
 ): Promise<void> {
   const path = memberPath(dataDir, "joining");
-  await fs.writeFile(`${path}.tmp`, joinpb.JoinNote.encode(joinpb.JoinNote.create(note)).finish());
-  await fs.rename(`${path}.tmp`, path);
+  await replaceFile(fs, path, joinpb.JoinNote.encode(joinpb.JoinNote.create(note)).finish());
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 

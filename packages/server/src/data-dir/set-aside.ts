@@ -5,7 +5,7 @@
 //
 // Files are moved one by one, because `member` and the WAL's directory may be mount points.
 import { join, sep } from "node:path";
-import { type FileSystem, syncNames, utf8 } from "@kvorum/base";
+import { type FileSystem, replaceFile, syncNames, utf8 } from "@kvorum/base";
 import {
   type DataDirPaths,
   dataDirPaths,
@@ -24,8 +24,7 @@ export async function markToSetAside(
 ): Promise<string> {
   const name = MEMBER_FILES.replaced + new Date(wallMs).toISOString().replace(/[-:]/g, "");
   const mark = memberPath(dataDir, "replacing");
-  await fs.writeFile(`${mark}.tmp`, utf8(name));
-  await fs.rename(`${mark}.tmp`, mark);
+  await replaceFile(fs, mark, utf8(name));
   await fs.syncDirectory(dataDir.memberDirectory);
   return join(dataDir.memberDirectory, name);
 }

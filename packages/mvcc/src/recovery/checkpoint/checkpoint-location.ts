@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { FileSystem } from "@kvorum/base";
+import { type FileSystem, removeIfPresent } from "@kvorum/base";
 
 /**
  * The location of one engine directory's checkpoint. Its files are named `path` plus a suffix, and
@@ -42,9 +42,4 @@ export function decodeHeader(payload: Buffer): CheckpointHeader | undefined {
 export async function removeCheckpoint({ fs, path }: CheckpointLocation): Promise<void> {
   for (const ending of [INDEX_ENDING, TOMBSTONES_ENDING]) await removeIfPresent(fs, path + ending);
   await fs.syncDirectory(dirname(path));
-}
-
-/** Removes the file if it exists. */
-export async function removeIfPresent(fs: FileSystem, path: string): Promise<void> {
-  if ((await fs.stat(path)) !== undefined) await fs.remove(path);
 }

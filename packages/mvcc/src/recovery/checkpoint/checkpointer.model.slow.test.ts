@@ -6,6 +6,7 @@ import {
   createPrng,
   MemoryFileSystem,
   type Prng,
+  removeIfPresent,
   SimulatedClock,
 } from "@kvorum/base";
 import { isSeedGiven, testSeeds } from "@kvorum/base/testing";
@@ -21,7 +22,7 @@ import { recordsOf } from "../../testing/records-of.ts";
 import { plain, rangeOf } from "../../testing/requests.ts";
 import { copyOf, mortal, settled } from "../../testing/simulated-process.ts";
 import { ArrivingIndex } from "./arriving-index.ts";
-import { removeIfPresent, TOMBSTONES_ENDING } from "./checkpoint-location.ts";
+import { TOMBSTONES_ENDING } from "./checkpoint-location.ts";
 import { limits } from "./limits.ts";
 
 const RUNS = 8;

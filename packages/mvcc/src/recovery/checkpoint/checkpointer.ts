@@ -1,4 +1,12 @@
-import { cleanUpAfter, Pacer, pause, rethrowInvariant, type Timer, turn } from "@kvorum/base";
+import {
+  cleanUpAfter,
+  Pacer,
+  pause,
+  removeIfPresent,
+  rethrowInvariant,
+  type Timer,
+  turn,
+} from "@kvorum/base";
 import { isLoss } from "../../error.ts";
 import type { RecordTotal } from "../../record/record-sizes.ts";
 import type { StoreState } from "../../store-state.ts";
@@ -9,7 +17,6 @@ import {
   type CheckpointLocation,
   FORMAT_VERSION,
   INDEX_ENDING,
-  removeIfPresent,
 } from "./checkpoint-location.ts";
 import { CommittedHeads } from "./committed-heads.ts";
 import { Delta, type DeltaEnd } from "./delta.ts";

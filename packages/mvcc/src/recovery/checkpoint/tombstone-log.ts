@@ -1,11 +1,10 @@
 import { dirname } from "node:path";
-import type { File } from "@kvorum/base";
+import { type File, removeIfPresent } from "@kvorum/base";
 import type { Tombstone } from "../../types.ts";
 import {
   type CheckpointHeader,
   type CheckpointLocation,
   encodeHeader,
-  removeIfPresent,
   TOMBSTONES_ENDING,
 } from "./checkpoint-location.ts";
 import { FrameWriter } from "./frame-file.ts";

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { cleanUpAfter, type File } from "@kvorum/base";
+import { cleanUpAfter, type File, removeIfPresent } from "@kvorum/base";
 import type { TreeIndex } from "../../key-index/tree-index.ts";
 import type { RecordSizes } from "../../record/record-sizes.ts";
 import {
@@ -7,7 +7,6 @@ import {
   type CheckpointLocation,
   encodeHeader,
   INDEX_ENDING,
-  removeIfPresent,
 } from "./checkpoint-location.ts";
 import type { DeltaFrame } from "./delta-frame.ts";
 import { EntryWriter } from "./entry-codec.ts";

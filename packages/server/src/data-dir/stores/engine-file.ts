@@ -1,7 +1,7 @@
 // member/engine.json: the engine that wrote the store, its settings, and the store's directory.
 
 import { COMPRESSED_FORMAT_VERSION, type FastEngine } from "@kvorum/backends";
-import { decodeText, type FileSystem } from "@kvorum/base";
+import { decodeText, type FileSystem, replaceFile } from "@kvorum/base";
 import { type DataDirPaths, MEMBER_FILES } from "../data-dir-paths.ts";
 import { StorageError } from "../storage-error.ts";
 
@@ -88,9 +88,7 @@ export async function writeEngineFile(
     ...(directory !== MEMBER_FILES.firstStore && { directory }),
     ...(settings !== impliedSettings(version) && { settings }),
   };
-  const temporary = `${engineFile}.tmp`;
-  await fs.writeFile(temporary, Buffer.from(`${JSON.stringify(content)}\n`));
-  await fs.rename(temporary, engineFile);
+  await replaceFile(fs, engineFile, Buffer.from(`${JSON.stringify(content)}\n`));
 }
 
 function corruptFile(path: string, what: string, cause?: unknown): StorageError {

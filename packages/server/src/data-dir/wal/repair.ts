@@ -1,4 +1,4 @@
-import type { FileSystem } from "@kvorum/base";
+import { type FileSystem, removeIfPresent } from "@kvorum/base";
 import { fromSystemError } from "../storage-error.ts";
 import { copySegment } from "./copy-segment.ts";
 import type { TornTail } from "./scan.ts";
@@ -15,7 +15,7 @@ export interface Repair extends TornTail {
 export async function repairTornTail(fs: FileSystem, torn: TornTail): Promise<Repair> {
   const brokenPath = `${torn.path}.broken`;
   try {
-    if ((await fs.stat(brokenPath)) !== undefined) await fs.remove(brokenPath);
+    await removeIfPresent(fs, brokenPath);
     const file = await fs.open(torn.path, "read-write");
     try {
       await copySegment(fs, file, brokenPath);

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { File, FileSystem } from "@kvorum/base";
+import { type File, type FileSystem, removeIfPresent } from "@kvorum/base";
 import { findHistoryMark } from "./history-mark.ts";
 import { mayPreallocate } from "./may-preallocate.ts";
 import { createSegmentFile } from "./segment-file.ts";
@@ -70,7 +70,7 @@ export class SegmentPipeline {
   async #create(): Promise<PreparedSegment> {
     const { fs, directory, segmentBytes, isDurable } = this.#options;
     const path = join(directory, PREPARED_NAME);
-    if ((await fs.stat(path)) !== undefined) await fs.remove(path);
+    await removeIfPresent(fs, path);
     const allocate = async (file: File): Promise<void> => {
       if (!(await mayPreallocate(this.#options, segmentBytes))) return;
       // Another program may have filled the disk since. The engine needs the part that was reserved.

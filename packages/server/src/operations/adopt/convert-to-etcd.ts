@@ -12,7 +12,7 @@ import {
   snapshotStream,
   writeBoltFileTo,
 } from "@kvorum/backends/boltfile";
-import { cleanUpAfter, messageOf } from "@kvorum/base";
+import { cleanUpAfter, messageOf, removeIfPresent } from "@kvorum/base";
 import { type DataDirPaths, dataDirPaths, memberPath } from "../../data-dir/data-dir-paths.ts";
 import { hasEtcdDatabase, refuseCopiedBack } from "../../data-dir/foreign-data.ts";
 import { refusePendingJump } from "../../data-dir/revision-jump.ts";
@@ -46,7 +46,7 @@ import { viewOfBolt } from "./etcd-database.ts";
 import { findKeptDatabase } from "./keep-database.ts";
 import { eventsOf, type LogSummary, summarizeLog } from "./log-summary.ts";
 import { readStoreState, type StoreState } from "./store-state.ts";
-import { removeIfPresent, removeKvorumFiles, switchToEtcd } from "./switch-owner.ts";
+import { removeKvorumFiles, switchToEtcd } from "./switch-owner.ts";
 
 export type ToEtcdOptions = Omit<ConvertOptions, "to">;
 

@@ -7,7 +7,7 @@
 // The mark tells an interrupted switch from files that somebody copied back
 // (data-dir/foreign-data.ts).
 
-import type { FileSystem } from "@kvorum/base";
+import { removeIfPresent } from "@kvorum/base";
 import { memberPath } from "../../data-dir/data-dir-paths.ts";
 import {
   etcdDatabasePath,
@@ -71,7 +71,7 @@ export async function removeKvorumFiles(locked: LockedDirectory): Promise<void> 
     if (!(await fs.isElsewhere?.(path))) await fs.remove(path, { recursive: true });
   }
   const note = noteDirectoryPath(dataDir);
-  if ((await fs.stat(note)) !== undefined) await fs.remove(note, { recursive: true });
+  await removeIfPresent(fs, note, { recursive: true });
   await removeIfPresent(fs, memberPath(dataDir, "switching"));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
@@ -79,8 +79,4 @@ export async function removeKvorumFiles(locked: LockedDirectory): Promise<void> 
 async function mark({ fs, dataDir }: LockedDirectory): Promise<void> {
   await fs.writeFile(memberPath(dataDir, "switching"), new Uint8Array(0));
   await fs.syncDirectory(dataDir.memberDirectory);
-}
-
-export async function removeIfPresent(fs: FileSystem, path: string): Promise<void> {
-  if ((await fs.stat(path)) !== undefined) await fs.remove(path);
 }

@@ -8,7 +8,7 @@ import {
   restore,
   type TakeOver,
 } from "@kvorum/backup";
-import { hexId, writeGathered } from "@kvorum/base";
+import { hexId, removeIfPresent, writeGathered } from "@kvorum/base";
 import { stagedPath } from "../../boot/join/place-restored.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
@@ -40,7 +40,7 @@ export async function stageRestore(staging: Staging, newest: Newest): Promise<Ta
   const { persistent } = engine.capabilities;
   const path = stagedPath(dataDir);
   const directory = persistent ? path : `${path}-store`;
-  if ((await fs.stat(path)) !== undefined) await fs.remove(path, { recursive: true });
+  await removeIfPresent(fs, path, { recursive: true });
   const openReplica: OpenReplica<OfflineStore> = (manifest, content) =>
     OfflineStore.open({ engine, fs, clock, directory }, manifest, content);
   const { replica, timeMs: stateTimeMs = null } = await restore({

@@ -1,6 +1,6 @@
 // member/repairs.json: the last repairs of this member's store, for operators and the repair limit.
 
-import { decodeText } from "@kvorum/base";
+import { decodeText, replaceFile } from "@kvorum/base";
 import { memberPath } from "../../data-dir/data-dir-paths.ts";
 import type { NoteLocation } from "../../data-dir/stores/corruption-note.ts";
 
@@ -44,8 +44,7 @@ export async function writeRepairs(
 ): Promise<void> {
   const path = pastRepairsPath(dataDir);
   const text = `${JSON.stringify(repairs.slice(-REPAIRS_KEPT), undefined, 2)}\n`;
-  await fs.writeFile(`${path}.tmp`, Buffer.from(text));
-  await fs.rename(`${path}.tmp`, path);
+  await replaceFile(fs, path, Buffer.from(text));
   await fs.syncDirectory(dataDir.memberDirectory);
 }
 

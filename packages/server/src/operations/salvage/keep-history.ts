@@ -1,4 +1,6 @@
 // A salvage without a loss works like a repair: the member keeps its WAL, and stays in its cluster.
+
+import { removeIfPresent } from "@kvorum/base";
 import { checkStore, INDEX_ENDING } from "@kvorum/mvcc";
 import { checkpointPath } from "../../data-dir/data-dir-paths.ts";
 import { readCorruptionNote, removeCorruptionNote } from "../../data-dir/stores/corruption-note.ts";
@@ -48,7 +50,7 @@ export async function isIntact(member: Member, { position }: Survey): Promise<bo
  */
 export async function clearSuspicion({ fs, dataDir }: Salvage): Promise<void> {
   const checkpoint = checkpointPath(dataDir.engineDirectory) + INDEX_ENDING;
-  if ((await fs.stat(checkpoint)) !== undefined) await fs.remove(checkpoint);
+  await removeIfPresent(fs, checkpoint);
   await removeCorruptionNote({ fs, dataDir });
   await fs.syncDirectory(dataDir.memberDirectory);
 }

@@ -8,7 +8,7 @@
 // complete data directory.
 
 import { basename, join } from "node:path";
-import { type FileSystem, syncNames } from "@kvorum/base";
+import { type FileSystem, removeIfPresent, replaceFile, syncNames } from "@kvorum/base";
 import {
   dataDirPaths,
   FILES_OF_HISTORY,
@@ -56,7 +56,7 @@ export async function switchHistory(
   const aside = basename(evidence).replace(MEMBER_FILES.oldStore, MEMBER_FILES.salvaged);
   const old = dataDirPaths(join(dataDir.memberDirectory, aside));
   // An interrupted attempt may have left a partial copy.
-  if ((await fs.stat(old.path)) !== undefined) await fs.remove(old.path, { recursive: true });
+  await removeIfPresent(fs, old.path, { recursive: true });
   await copyFiles(fs, { from: dataDir.walDirectory, to: old.walDirectory, ending: ".wal" });
   await copyFiles(fs, { from: dataDir.snapDirectory, to: old.snapDirectory, ending: ".snap" });
   await fs.writeFile(old.engineFile, await fs.readFile(dataDir.engineFile));
@@ -70,8 +70,7 @@ export async function switchHistory(
     member: memberToJson(cluster.members[0]!),
   };
   const path = memberPath(dataDir, "salvaging");
-  await fs.writeFile(`${path}.tmp`, Buffer.from(`${JSON.stringify(planned)}\n`));
-  await fs.rename(`${path}.tmp`, path);
+  await replaceFile(fs, path, Buffer.from(`${JSON.stringify(planned)}\n`));
   return takeLastSteps(context, planned);
 }
 

@@ -5,6 +5,7 @@ import {
   type File,
   type FileSystem,
   messageOf,
+  replaceFile,
   rethrowInvariant,
   systemCode,
 } from "@kvorum/base";
@@ -81,8 +82,7 @@ export class SpansFile {
     this.#savedBytes = bytes.length;
     try {
       if (from === undefined) {
-        await fs.writeFile(`${path}.tmp`, bytes);
-        await fs.rename(`${path}.tmp`, path);
+        await replaceFile(fs, path, bytes);
         await fs.syncDirectory(dirname(path));
       } else await this.#withFile((file) => file.write(bytes.subarray(from), from));
       this.#retryAtMs = undefined;
