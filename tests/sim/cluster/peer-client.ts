@@ -101,6 +101,10 @@ export class SimulatedPeerClient extends PeerClient {
     return [...(this.#network.names.get(hostname) ?? [hostname])];
   }
 
+  override getCapacity(target: Target) {
+    return this.#ask(target, ({ host }) => host.capacity());
+  }
+
   override getBackupStanding(target: Target) {
     return this.#ask(
       target,

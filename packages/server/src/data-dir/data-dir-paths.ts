@@ -42,6 +42,8 @@ export const MEMBER_FILES = {
   revisionTimes: "revision-times",
   /** What the member has seen of its backup. */
   backupState: "backup-state",
+  /** What the other members have last said about their space. */
+  peerCapacities: "peer-capacities.json",
   /** The last repairs of the store. */
   repairs: "repairs.json",
 
@@ -61,6 +63,7 @@ export const FILES_OF_HISTORY: readonly string[] = [
   MEMBER_FILES.revisionTimes,
   MEMBER_FILES.backupState,
   MEMBER_FILES.lastScrub,
+  MEMBER_FILES.peerCapacities,
   MEMBER_FILES.unchecked,
   MEMBER_FILES.joining,
   MEMBER_FILES.jumping,

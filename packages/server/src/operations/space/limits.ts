@@ -14,6 +14,8 @@ export const spaceLimits = {
   unknownShare: 0.1,
   /** Below this share, an engine's fixed overhead hides how much it takes for a record. */
   measurableShare: 0.25,
+  /** Until then, an engine is assumed to take at most this much for each byte of the records. */
+  unmeasuredFactorMax: 2,
   /** The most that an engine is believed to take for each byte of the records. */
   overheadFactorMax: 8,
   /** However large the refused write was, a NOSPACE ends a little below this share. */
@@ -28,6 +30,8 @@ export const spaceLimits = {
   /** Pause between two requests for a peer's capacity, and for that of an etcd far from it. */
   askPeersEveryMs: 1_000,
   askEtcdEveryMs: 60_000,
+  /** A peer's capacity is stored again when it has changed by this fraction. */
+  storedChangeMin: 0.05,
   /** What etcd takes for each byte of the records. Source: a value of 2.1 kB takes a page. */
   etcdOverheadFactor: 2,
   /** The automatic NOSPACE of a member is ended by the others once it is away for this long. */

@@ -1,4 +1,13 @@
-import { type Clock, hexId, type MemberId, messageOf, rethrowInvariant } from "@kvorum/base";
+import { dirname } from "node:path";
+import {
+  type Clock,
+  type FileSystem,
+  hexId,
+  type MemberId,
+  messageOf,
+  replaceFile,
+  rethrowInvariant,
+} from "@kvorum/base";
 import type { PeerClient } from "../../replication/peer/peer-client.ts";
 import type { Capacity } from "../../replication/peer/peer-host.ts";
 import type { ClusterMember } from "../../shared/cluster/cluster-member.ts";
@@ -16,6 +25,9 @@ export interface PeerCapacitiesOptions {
   readonly heldBytes: () => number;
   /** This member's `Capacity.spareDiskBytes`. */
   readonly spareDiskBytes: () => number;
+  /** The file that keeps the figures across a restart. */
+  readonly path: string;
+  readonly fs: FileSystem;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -33,17 +45,52 @@ interface Known {
   fillsAsSoon?: boolean;
 }
 
-/** What the other members have said about their space. The last word of a silent one still counts. */
+/** A row of the file. JSON has null for infinity. */
+type Stored = readonly [id: string, bytes: number | null, compactsForSpace: boolean];
+
+/**
+ * What the other members have said about their space. The last word of a silent one still counts,
+ * also after a restart: when it returns, it must fit the store that the others have by then.
+ */
 export class PeerCapacities {
   readonly #options: PeerCapacitiesOptions;
   readonly #known = new Map<MemberId, Known>();
+  /** What the file holds; undefined until it has been read. */
+  #stored: readonly Stored[] | undefined;
+  #storing: Promise<void> | undefined;
 
   constructor(options: PeerCapacitiesOptions) {
     this.#options = options;
   }
 
+  /** Reads the file. One that is unreadable counts as empty, since it must not stop a start. */
+  async open(): Promise<void> {
+    const { fs, path, logger } = this.#options;
+    let rows: Stored[] = [];
+    try {
+      if (await fs.stat(path)) rows = parseRows(String(await fs.readFile(path)));
+    } catch (error) {
+      rethrowInvariant(error);
+      logger.warn("failed to read the other members' capacities", {
+        path,
+        error: messageOf(error),
+      });
+    }
+    for (const [id, bytes, compactsForSpace] of rows) {
+      const known = { bytes: bytes ?? Infinity, compactsForSpace, askedAtMs: -Infinity };
+      this.#known.set(BigInt(`0x${id}`), known);
+    }
+    this.#stored = rows;
+  }
+
+  /** Call it after the abort. It resolves when the file is no longer written. */
+  async close(): Promise<void> {
+    await this.#storing;
+  }
+
   /** Asks again in the background where a figure is old. */
   look(): void {
+    if (this.#stored === undefined) return;
     const { peers, clock, heldBytes } = this.#options;
     const { askEtcdEveryMs, askPeersEveryMs, measurableShare } = spaceLimits;
     for (const peer of peers()) {
@@ -85,8 +132,33 @@ export class PeerCapacities {
       known.fillsAsSoon =
         !isEtcd && told.spareDiskBytes < Math.max(0, spareDiskBytes()) + diskLimits.peerLeadBytes;
       known.bytes = isEtcd ? await this.#capacityOfEtcd(peer) : told.bytes;
+      this.#storing ??= this.#store().finally(() => (this.#storing = undefined));
     }
     known.askedAtMs = clock.nowMs();
+  }
+
+  /** What arrives during a write is stored after the next response. */
+  async #store(): Promise<void> {
+    const { peers, fs, path, logger, signal } = this.#options;
+    const rows = peers().flatMap(({ id }): Stored[] => {
+      const { bytes = Infinity, compactsForSpace } = this.#known.get(id) ?? {};
+      if (compactsForSpace === undefined) return [];
+      return [[hexId(id), bytes < Infinity ? Math.ceil(bytes) : null, compactsForSpace]];
+    });
+    const isStored = (row: Stored) => this.#stored?.some((stored) => isClose(row, stored));
+    if (signal.aborted || rows.every(isStored)) return;
+    // After a failure, only the next change is tried, so that a full disk does not flood the log.
+    this.#stored = rows;
+    try {
+      await replaceFile(fs, path, Buffer.from(`${JSON.stringify(rows)}\n`));
+      await fs.syncDirectory(dirname(path));
+    } catch (error) {
+      rethrowInvariant(error);
+      logger.warn("failed to store the other members' capacities", {
+        path,
+        error: messageOf(error),
+      });
+    }
   }
 
   /**
@@ -118,3 +190,22 @@ export class PeerCapacities {
 }
 
 const METRICS_TIMEOUT_MS = 5_000;
+
+function isClose([id, bytes, compactsForSpace]: Stored, other: Stored): boolean {
+  const changeBytes = Math.abs((bytes ?? 0) - (other[1] ?? 0));
+  const isSmall = changeBytes <= spaceLimits.storedChangeMin * (bytes ?? 0);
+  return id === other[0] && compactsForSpace === other[2] && isSmall;
+}
+
+function parseRows(text: string): Stored[] {
+  const rows: unknown = JSON.parse(text);
+  if (Array.isArray(rows) && rows.every(isRow)) return rows;
+  throw new Error("it is no list of capacities");
+}
+
+function isRow(row: unknown): row is Stored {
+  const [id, bytes, compactsForSpace]: unknown[] = Array.isArray(row) ? row : [];
+  const isId = typeof id === "string" && /^[0-9a-f]{1,16}$/.test(id);
+  const isBytes = bytes === null || (typeof bytes === "number" && bytes > 0);
+  return isId && isBytes && typeof compactsForSpace === "boolean";
+}

@@ -16,7 +16,7 @@ export interface SpaceReading {
   readonly deletionBytes: number;
   /** Whether the files hold no deleted records. */
   readonly isClean: boolean;
-  /** How many bytes of records fit into the quota; infinity while the store is far from it. */
+  /** How many bytes of records fit into the quota; a rough figure while the store is far from it. */
   readonly capacityBytes: number;
   /** The bytes of records that compactions have deleted since the store was opened. */
   readonly compactedBytes: number;
@@ -72,6 +72,7 @@ export class SpaceGauge {
     const assumedBytes =
       this.#cleanAtBytes === undefined ? spaceLimits.unknownShare * sizeBytes : this.#hiddenBytes;
     const isMeasurable = sizeBytes >= spaceLimits.measurableShare * quotaBytes;
+    const factorMax = isMeasurable ? Infinity : spaceLimits.unmeasuredFactorMax;
     const inEngine = (bytes: number) => usedBytes * Math.min(1, bytes / Math.max(1, heldBytes));
     return {
       quotaBytes,
@@ -80,7 +81,7 @@ export class SpaceGauge {
       tombstoneBytes: inEngine(this.#tombstones.bytes),
       deletionBytes: inEngine(this.#keys.tombstoneBytes * store.stat().keys),
       isClean,
-      capacityBytes: isMeasurable ? quotaBytes / this.#factor : Infinity,
+      capacityBytes: quotaBytes / Math.min(this.#factor, factorMax),
       compactedBytes,
     };
   }

@@ -1,6 +1,7 @@
 import { etcdserverpb } from "@kvorum/api";
 import type { MemberId } from "@kvorum/base";
 import type { MemberParts } from "../../boot/open-member.ts";
+import { memberPath } from "../../data-dir/data-dir-paths.ts";
 import { AutoCompactor } from "../../operations/compaction/auto-compactor.ts";
 import { SpaceSchedule } from "../../operations/compaction/space-schedule.ts";
 import { AutoDefragmenter, isAbove } from "../../operations/space/auto-defragmenter.ts";
@@ -63,6 +64,7 @@ export class MemberSpace implements QuotaRules {
       quotaBytes: quota.quotaBytes,
       heldBytes: () => opened.buffered.sizes.heldBytes,
       spareDiskBytes: () => this.#disk.spareBytes(),
+      path: memberPath(disk.dataDir, "peerCapacities"),
       signal,
     });
     this.#defragmenter = new AutoDefragmenter({
@@ -79,6 +81,10 @@ export class MemberSpace implements QuotaRules {
     this.#paceAppends().catch(options.onFault);
   }
 
+  open(): Promise<void> {
+    return this.#others.open();
+  }
+
   /** Call it once the member is ready. */
   start(): void {
     const { signal } = this.#stopping;
@@ -89,8 +95,10 @@ export class MemberSpace implements QuotaRules {
     signal.addEventListener("abort", () => compactor.stop());
   }
 
-  stop(): void {
+  /** Stops at once, and resolves when it no longer writes into the data directory. */
+  stop(): Promise<void> {
     this.#stopping.abort();
+    return this.#others.close();
   }
 
   /** The smaller of the quota and what the disk can hold; infinity if neither limits the store. */

@@ -146,6 +146,7 @@ export class Member {
     const member = new Member(parts, repairHost);
     try {
       await member.revisionTimes.open();
+      await member.#space.open();
       member.#repairs = await readRepairs({ fs: options.fs, dataDir: member.#parts.disk.dataDir });
       onOpened(member.#peers.handle, member);
       await member.#begin();
@@ -369,7 +370,7 @@ export class Member {
     downgrades.stop();
     changes.stop();
     this.#duties.stop();
-    this.#space.stop();
+    const spaceStopped = this.#space.stop();
     this.maintenance.stop();
     this.#openStreams.stop();
     this.limits?.stop();
@@ -384,6 +385,7 @@ export class Member {
     await this.#transfer.stepDown(observed?.catch(() => {}));
     await this.consensus.stop();
     this.applyLoop.stop();
+    await spaceStopped;
     await this.revisionTimes.close();
     await this.#raft.backlog.stop();
     await this.requests.close();

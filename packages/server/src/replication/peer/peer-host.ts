@@ -134,7 +134,7 @@ export interface PeerVersions {
 
 /** What a member tells the others about its space. A figure that is not known is infinity. */
 export interface Capacity {
-  /** How many bytes of records fit into its quota and its disk; infinity while it is far from it. */
+  /** How many bytes of records fit into its quota and its disk. */
   readonly bytes: number;
   /** How many more bytes of writes its disk can take. */
   readonly spareDiskBytes: number;
