@@ -1,6 +1,7 @@
 import { type Clock, messageOf, rethrowInvariant } from "@kvorum/base";
 import type { Logger } from "../../shared/observe/logger.ts";
 import { spaceLimits } from "./limits.ts";
+import { needsDefragmentation } from "./policy.ts";
 import type { SpaceGauge, SpaceReading } from "./space-gauge.ts";
 
 export interface AutoDefragmenterOptions {
@@ -13,7 +14,7 @@ export interface AutoDefragmenterOptions {
 }
 
 /**
- * Defragments a store that nears its capacity, once that would at least double its free space.
+ * Runs the defragmentations that the policy asks for, and pauses after one that did not help.
  *
  * Members don't take turns. The built-in engines go on committing meanwhile, and a member that
  * waited for the others could reach its quota, which stops the writes of all.
@@ -28,9 +29,13 @@ export class AutoDefragmenter {
     this.#options = options;
   }
 
-  /** Defragments if that is due. @throws InvariantError; any other failure is logged */
-  async look(space: SpaceReading): Promise<void> {
-    if (this.#isRunning || !isDue(space) || this.#isPaused(space)) return;
+  state(space: SpaceReading): "automatic" | "paused" | undefined {
+    if (this.#isRunning) return "automatic";
+    return this.#isPaused(space) ? "paused" : undefined;
+  }
+
+  /** @throws InvariantError; any other failure is logged */
+  async run(space: SpaceReading): Promise<void> {
     const { gauge, clock, logger, defragment, isStopped } = this.#options;
     logger.info("the store nears its capacity, so its unused space is reclaimed", {
       "size-bytes": Math.round(space.sizeBytes),
@@ -46,7 +51,7 @@ export class AutoDefragmenter {
     };
     try {
       await gauge.measureAfter(() => defragment(isUrgent));
-      if (isStopped() || !isDue(gauge.read())) {
+      if (isStopped() || !needsDefragmentation(gauge.read())) {
         this.#pause = undefined;
         return;
       }
@@ -61,25 +66,8 @@ export class AutoDefragmenter {
     this.#pause = { ms, endMs: clock.nowMs() + ms, atBytes: space.compactedBytes };
   }
 
-  /** Whether the space that compactions have left unused is being reclaimed, or is about to be. */
-  helps(space: SpaceReading): boolean {
-    return !space.isClean && (this.#isRunning || (isDue(space) && !this.#isPaused(space)));
-  }
-
   #isPaused({ compactedBytes, quotaBytes }: SpaceReading): boolean {
     if (this.#pause === undefined || this.#options.clock.nowMs() >= this.#pause.endMs) return false;
     return compactedBytes - this.#pause.atBytes < spaceLimits.gainShareMin * quotaBytes;
   }
-}
-
-function isDue(space: SpaceReading): boolean {
-  const { sizeBytes, unusedBytes, quotaBytes } = space;
-  const freeBytes = spaceLimits.fullShare * quotaBytes - sizeBytes;
-  const worthBytes = Math.max(freeBytes, spaceLimits.gainShareMin * quotaBytes);
-  return isAbove(space, spaceLimits.nearShare) && unusedBytes >= worthBytes;
-}
-
-/** Whether the store takes more than this fraction of its quota. */
-export function isAbove({ sizeBytes, quotaBytes }: SpaceReading, share: number): boolean {
-  return sizeBytes > share * quotaBytes;
 }

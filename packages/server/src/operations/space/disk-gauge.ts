@@ -4,6 +4,7 @@ import { SEGMENT_BYTES } from "../../data-dir/limits.ts";
 import type { WalBound } from "../../replication/consensus/log/log-compactor.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
 import { diskLimits } from "./limits.ts";
+import { divideDisk, type StoreOnDisk } from "./policy.ts";
 
 export interface DiskGaugeOptions {
   readonly fs: FileSystem;
@@ -15,7 +16,7 @@ export interface DiskGaugeOptions {
   /** As the engine's capability. */
   readonly preallocatedBytes: number;
   /** Undefined if the engine keeps nothing on the disk. */
-  readonly store: () => StoreOnDisk | undefined;
+  readonly store: () => (StoreOnDisk & { readonly directory: string }) | undefined;
   /** What the WAL has written since the start. */
   readonly writtenBytes: () => number;
   /** What the member has accepted, and the WAL or the engine has yet to write. */
@@ -23,21 +24,7 @@ export interface DiskGaugeOptions {
   readonly onMeasured: (bound: WalBound) => void;
 }
 
-export interface StoreOnDisk {
-  readonly directory: string;
-  readonly sizeBytes: number;
-  /** The part that a defragmentation would copy. */
-  readonly usedBytes: number;
-  /** What a deletion of all keys would add. */
-  readonly deletionBytes: number;
-  readonly isDefragmenting: boolean;
-}
-
-/**
- * Measures the free disk space, and divides it between the WAL, the store and a reserve. The WAL and
- * the store each count only their own files and what is free, so they may share a disk or not.
- * Nothing is limited while the free space is unknown.
- */
+/** Measures the free disk space for `divideDisk`. Nothing is limited while it is unknown. */
 export class DiskGauge {
   /** How large the store may be, so that a copy of it still fits. */
   storeBytesMax = Infinity;
@@ -67,7 +54,7 @@ export class DiskGauge {
   }
 
   /** Measures if the figures are old. @throws InvariantError; after other failures they stay */
-  async look(): Promise<void> {
+  async refresh(): Promise<void> {
     const { clock, logger, writtenBytes } = this.#options;
     const isOld =
       clock.nowMs() - this.#measured.atMs >= diskLimits.measureEveryMs ||
@@ -93,35 +80,20 @@ export class DiskGauge {
     const sizes = await segmentSizes(fs, walDirectory);
     const walFreeBytes = (await fs.freeBytes?.(walDirectory)) ?? Infinity;
     const storeFreeBytes = (store && (await fs.freeBytes?.(store.directory))) ?? Infinity;
-    const freeBytes = storeFreeBytes - preallocatedBytes;
-    const bound = walBound(sizes, { freeBytes: walFreeBytes, quotaBytes });
+    const budget = divideDisk({
+      quotaBytes,
+      segmentSizes: sizes,
+      walFreeBytes,
+      storeFreeBytes: storeFreeBytes - preallocatedBytes,
+      store,
+    });
     this.#measured.writtenBytes = writtenBytes;
-    this.#segmentBytes = bound.segmentBytes;
-    this.unappliedBytesMax = diskLimits.unappliedShare * walFreeBytes;
-    // A start copies the last segment.
-    const fixedBytes = diskLimits.reserveBytesMin + bound.segmentBytes;
-    this.#spareBytes = Math.min(walFreeBytes, freeBytes - (store ? reserveOf(store) : 0));
-    this.#spareBytes -= fixedBytes;
-    if (store?.isDefragmenting === false) {
-      const keptBytes = fixedBytes + reserveOf({ ...store, sizeBytes: 0, usedBytes: 0 });
-      const totalBytes = Math.max(freeBytes + store.sizeBytes - keptBytes, fixedBytes);
-      this.storeBytesMax = Math.max(totalBytes / 3, (totalBytes - diskLimits.copyMarginBytes) / 2);
-    }
-    onMeasured(bound);
+    this.#segmentBytes = budget.wal.segmentBytes;
+    this.unappliedBytesMax = budget.unappliedBytesMax;
+    this.#spareBytes = budget.spareBytes;
+    this.storeBytesMax = budget.storeBytesMax ?? this.storeBytesMax;
+    onMeasured(budget.wal);
   }
-}
-
-/**
- * The free space that deletions, a compaction and a defragmentation need. A large store can't count
- * on space for a copy, but it reuses its free pages, so it needs less the more it has of them.
- */
-function reserveOf({ sizeBytes, usedBytes, deletionBytes, isDefragmenting }: StoreOnDisk): number {
-  const { reserveFactor, reserveBytesMax } = diskLimits;
-  const unusedShare = (sizeBytes - usedBytes) / Math.max(1, sizeBytes);
-  const bytesMax = reserveBytesMax * Math.max(1 / 4, 1 - 3 * unusedShare);
-  const copyBytes = Math.min(reserveFactor * (usedBytes + deletionBytes), bytesMax);
-  // A running defragmentation has already taken its part.
-  return deletionBytes + copyBytes / (isDefragmenting ? 2 : 1);
 }
 
 /** The disk space of each segment, newest first. */
@@ -132,24 +104,4 @@ async function segmentSizes(fs: FileSystem, directory: string): Promise<number[]
     sizes.unshift(stat?.freeableBytes ?? stat?.sizeBytes ?? 0);
   }
   return sizes;
-}
-
-/** A WAL that has reached its bound keeps the newest segments that fit into half of it. */
-function walBound(
-  sizes: readonly number[],
-  { freeBytes, quotaBytes }: { readonly freeBytes: number; readonly quotaBytes: number },
-): WalBound {
-  const { walDiskShare, walBytesMin, walSegments, segmentBytesMin } = diskLimits;
-  const usedBytes = sizes.reduce((sum, bytes) => sum + bytes, 0);
-  const ofDiskBytes = walDiskShare * (freeBytes + usedBytes);
-  const bytesMax = Math.min(ofDiskBytes, Math.max(quotaBytes, walBytesMin));
-  const segmentBytes = Math.min(SEGMENT_BYTES, Math.max(segmentBytesMin, bytesMax / walSegments));
-  if (usedBytes + segmentBytes <= bytesMax) return { segmentBytes, keptSegments: undefined };
-  let keptSegments = 1;
-  let keptBytes = segmentBytes;
-  for (const bytes of sizes.slice(1)) {
-    keptBytes += bytes;
-    if (keptBytes <= bytesMax / 2) keptSegments++;
-  }
-  return { segmentBytes, keptSegments };
 }

@@ -31,11 +31,11 @@ async function open(fs = new MemoryFileSystem(), warnings: string[] = []) {
     signal: new AbortController().signal,
   });
   await others.open();
-  /** Changes the world, and looks at it a second later. */
+  /** Changes the world, and asks a second later. */
   const after = async (changed: Partial<typeof state>) => {
     Object.assign(state, changed);
     await clock.run(1_000);
-    others.look();
+    others.refresh();
     await clock.run(0);
     await others.close();
     return others;

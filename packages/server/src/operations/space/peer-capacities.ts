@@ -89,7 +89,7 @@ export class PeerCapacities {
   }
 
   /** Asks again in the background where a figure is old. */
-  look(): void {
+  refresh(): void {
     if (this.#stored === undefined) return;
     const { peers, clock, heldBytes } = this.#options;
     const { askEtcdEveryMs, askPeersEveryMs, measurableShare } = spaceLimits;

@@ -4,10 +4,18 @@ import type { MemberParts } from "../../boot/open-member.ts";
 import { memberPath } from "../../data-dir/data-dir-paths.ts";
 import { AutoCompactor } from "../../operations/compaction/auto-compactor.ts";
 import { SpaceSchedule } from "../../operations/compaction/space-schedule.ts";
-import { AutoDefragmenter, isAbove } from "../../operations/space/auto-defragmenter.ts";
+import { AutoDefragmenter } from "../../operations/space/auto-defragmenter.ts";
 import { DiskGauge } from "../../operations/space/disk-gauge.ts";
-import { diskLimits, spaceLimits } from "../../operations/space/limits.ts";
+import { spaceLimits } from "../../operations/space/limits.ts";
 import { PeerCapacities } from "../../operations/space/peer-capacities.ts";
+import {
+  actionsFor,
+  type DiskState,
+  hasDiskFor,
+  isMakingSpace,
+  leftQuotaBytes,
+  type QuotaState,
+} from "../../operations/space/policy.ts";
 import { SpaceGauge } from "../../operations/space/space-gauge.ts";
 import type { Consensus } from "../../replication/consensus/consensus.ts";
 import type { WalBound } from "../../replication/consensus/log/log-compactor.ts";
@@ -28,7 +36,7 @@ interface SpaceWiring {
   readonly boundWal: (bound: WalBound) => void;
 }
 
-/** Keeps a member within its quota and its disk. Every member runs it, whether or not it leads. */
+/** Measures a member for the capacity policy, and acts on it. It runs whether or not it leads. */
 export class MemberSpace implements QuotaRules {
   readonly alarm: NoSpaceAlarm;
   readonly #parts: MemberParts;
@@ -55,7 +63,7 @@ export class MemberSpace implements QuotaRules {
     this.alarm = new NoSpaceAlarm(consensus, { id, opened, clock, logger, isConnected });
     this.#disk = this.#wireDisk();
     this.#gauge = new SpaceGauge(opened, () =>
-      Math.min(this.#leftQuotaBytes(), this.#disk.storeBytesMax),
+      Math.min(leftQuotaBytes(this.#quotaState()), this.#disk.storeBytesMax),
     );
     this.#others = new PeerCapacities({
       ...options,
@@ -74,7 +82,7 @@ export class MemberSpace implements QuotaRules {
       defragment: (isUrgent) => maintenance.defragment(isUrgent),
       isStopped: () => signal.aborted,
     });
-    const timer = clock.every(spaceLimits.lookEveryMs, () => this.#look());
+    const timer = clock.every(spaceLimits.lookEveryMs, () => this.#check());
     signal.addEventListener("abort", () => timer.clear());
     // A leader may send more than the disk holds before the first measurement.
     consensus.renewAppendBudget(0);
@@ -89,7 +97,7 @@ export class MemberSpace implements QuotaRules {
   start(): void {
     const { signal } = this.#stopping;
     if (signal.aborted) return;
-    this.#look();
+    this.#check();
     if (!this.#compactsForSpace) return;
     const compactor = this.#wireCompactor();
     signal.addEventListener("abort", () => compactor.stop());
@@ -115,14 +123,15 @@ export class MemberSpace implements QuotaRules {
   }
 
   exemptBytes(): number {
-    const space = this.#gauge.read();
-    return space.tombstoneBytes + (this.#isMakingSpace() ? space.unusedBytes : 0);
+    const store = this.#gauge.read();
+    return store.tombstoneBytes + (isMakingSpace(this.#storeState(store)) ? store.unusedBytes : 0);
   }
 
   hasDiskFor(costBytes: number): boolean {
+    // Every write comes here, so the usual case measures nothing.
     if (!this.#disk.isLow) return true;
-    this.#measureDisk();
-    return costBytes < this.#disk.spareBytes() || this.#othersHaveQuorum();
+    if (!this.#stopping.signal.aborted) this.#disk.refresh().catch(this.#parts.options.onFault);
+    return hasDiskFor(costBytes, this.#diskState());
   }
 
   /**
@@ -131,65 +140,65 @@ export class MemberSpace implements QuotaRules {
    */
   exceeded(): void {
     const { quota } = this.#wiring;
-    const isStillFull = () => !this.#isMakingSpace() && !quota.allows(quota.refusedBytes);
+    const isStillFull = () =>
+      !isMakingSpace(this.#storeState()) && !quota.allows(quota.refusedBytes);
     if (this.hasDiskFor(quota.refusedBytes)) this.alarm.raiseOnceCaughtUp(isStillFull);
     else this.alarm.raise();
-  }
-
-  #isMakingSpace(): boolean {
-    return this.#parts.opened.store.isCompacting || this.#defragmenter.helps(this.#gauge.read());
   }
 
   get #compactsForSpace(): boolean {
     return this.#parts.options.autoCompaction?.mode === "space";
   }
 
-  /** The cause of the alarm is gone only when the write that it refused would fit. */
-  #leftQuotaBytes(): number {
-    const refusedBytes = this.alarm.isOwn ? this.#wiring.quota.refusedBytes : 0;
-    return Math.max(this.#quotaBytes - refusedBytes, this.#quotaBytes * spaceLimits.leftShareMin);
+  #quotaState(): QuotaState {
+    const { refusedBytes } = this.#wiring.quota;
+    return { quotaBytes: this.#quotaBytes, refusedBytes, hasOwnAlarm: this.alarm.isOwn };
   }
 
-  /** Whether the cluster would go on if this member's disk filled up, and it exited. */
-  #othersHaveQuorum(): boolean {
+  #storeState(store = this.#gauge.read()) {
+    const otherwise = this.#wiring.maintenance.isDefragmenting ? "requested" : "none";
+    const defragmentation = this.#defragmenter.state(store) ?? otherwise;
+    return { store, defragmentation, isCompacting: this.#parts.opened.store.isCompacting } as const;
+  }
+
+  #diskState(): DiskState {
     const voters = this.#parts.cluster.members().filter(({ isLearner }) => !isLearner);
     const staying = voters.filter(
       ({ id }) =>
         this.#wiring.peers.connectedSinceMs(id) !== undefined && !this.#others.fillsAsSoon(id),
     );
-    return staying.length > voters.length / 2;
-  }
-
-  #measureDisk(): void {
-    if (!this.#stopping.signal.aborted) this.#disk.look().catch(this.#parts.options.onFault);
+    return {
+      isDiskLow: this.#disk.isLow,
+      spareDiskBytes: this.#disk.spareBytes(),
+      othersHaveQuorum: staying.length > voters.length / 2,
+    };
   }
 
   async #paceAppends(): Promise<void> {
-    await this.#disk.look();
+    await this.#disk.refresh();
     if (this.#stopping.signal.aborted) return;
     this.#wiring.consensus.renewAppendBudget(this.#disk.unappliedBytesMax);
   }
 
-  #look(): void {
-    const { onFault } = this.#parts.options;
-    const { quota, maintenance } = this.#wiring;
-    this.#paceAppends().catch(onFault);
-    const space = this.#gauge.read();
-    // Between the disk's capacity and its reserve a store may stay for good, and reuse its pages.
-    const isWorthwhile =
-      space.quotaBytes < this.#disk.storeBytesMax ||
-      space.unusedBytes >= diskLimits.unusedShareMin * space.sizeBytes ||
-      this.alarm.isOwn;
-    if (isWorthwhile && !maintenance.isDefragmenting) this.#defragmenter.look(space).catch(onFault);
-    if (this.#compactsForSpace || this.#disk.isLow) this.#others.look();
-    if (this.#parts.options.phase.isBefore("ready")) return;
+  #check(): void {
+    const { onFault, phase } = this.#parts.options;
     const { signal } = this.#stopping;
-    if (this.#disk.isLow) this.#gauge.measureKeys(signal).catch(onFault);
-    if (isAbove(space, spaceLimits.fullShare)) this.#gauge.measureTombstones(signal).catch(onFault);
-    const hasSpace =
-      space.sizeBytes - space.tombstoneBytes <= spaceLimits.fullShare * this.#leftQuotaBytes() &&
-      this.hasDiskFor(quota.refusedBytes + diskLimits.endMarginBytes);
-    this.alarm.look({ hasSpace }).catch(onFault);
+    this.#paceAppends().catch(onFault);
+    const store = this.#gauge.read();
+    const isReady = !phase.isBefore("ready");
+    const actions = actionsFor({
+      ...this.#storeState(store),
+      ...this.#quotaState(),
+      ...this.#diskState(),
+      storeBytesMax: this.#disk.storeBytesMax,
+      compactsForSpace: this.#compactsForSpace,
+      isReady,
+    });
+    if (actions.defragment) this.#defragmenter.run(store).catch(onFault);
+    if (actions.askPeers) this.#others.refresh();
+    if (actions.measureKeys) this.#gauge.measureKeys(signal).catch(onFault);
+    if (actions.measureTombstones) this.#gauge.measureTombstones(signal).catch(onFault);
+    if (isReady) this.alarm.check({ hasSpace: actions.endAlarm }).catch(onFault);
   }
 
   #wireDisk(): DiskGauge {

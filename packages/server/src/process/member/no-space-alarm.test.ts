@@ -40,10 +40,10 @@ test("writes above the quota share one proposal, and are refused once the alarm 
 test("a member catches up before it ends its alarm, which an operator may have raised too", async () => {
   const { alarm, alarms, proposed, readers } = open();
   alarms.activate(NOSPACE, { isAutomatic: true });
-  const failing = alarm.look({ hasSpace: true });
+  const failing = alarm.check({ hasSpace: true });
   readers[0]!.failed(apiError("timeout"));
   await failing;
-  const ending = Promise.all([alarm.look({ hasSpace: true }), alarm.look({ hasSpace: true })]);
+  const ending = Promise.all([alarm.check({ hasSpace: true }), alarm.check({ hasSpace: true })]);
   expect(readers).toHaveLength(2);
   alarms.activate(NOSPACE);
   readers[1]!.ready();
@@ -54,7 +54,7 @@ test("a member catches up before it ends its alarm, which an operator may have r
 test("an operator's alarm that has overtaken the member's proposal is raised again", async () => {
   const { alarm, alarms, proposed, readers } = open();
   alarms.activate(NOSPACE, { isAutomatic: true });
-  const ending = alarm.look({ hasSpace: true });
+  const ending = alarm.check({ hasSpace: true });
   readers[0]!.ready();
   await Promise.resolve();
   proposed[0]!.owner.applied({ kind: "alarm", alarms: [NOSPACE], wasAutomatic: false });
@@ -85,16 +85,16 @@ test.each([
 ])("the alarm of an absent member: %j", async ({ isAutomatic, awayMs, ends }) => {
   const { alarm, alarms, proposed, readers, clock, connected } = open();
   alarms.activate({ ...NOSPACE, memberID: 2n }, { isAutomatic });
-  const lookAfter = (ms: number) => {
+  const checkAfter = (ms: number) => {
     clock.advance(ms);
-    void alarm.look({ hasSpace: false });
+    void alarm.check({ hasSpace: false });
   };
-  lookAfter(0);
+  checkAfter(0);
   connected.add(2n);
-  lookAfter(60_000);
+  checkAfter(60_000);
   connected.clear();
-  lookAfter(0);
-  lookAfter(awayMs);
+  checkAfter(0);
+  checkAfter(awayMs);
   for (const reader of readers) reader.ready();
   await clock.run(0);
   expect(proposed).toMatchObject(ends ? [{ action: Action.DEACTIVATE }] : []);

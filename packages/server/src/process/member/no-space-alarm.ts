@@ -87,7 +87,7 @@ export class NoSpaceAlarm {
    * member that is away or removed. If that one returns and is still full, it raises it again.
    * @throws InvariantError; any other failure is logged
    */
-  async look({ hasSpace }: { readonly hasSpace: boolean }): Promise<void> {
+  async check({ hasSpace }: { readonly hasSpace: boolean }): Promise<void> {
     const { id, opened, clock, isConnected } = this.#options;
     const nowMs = clock.nowMs();
     const absent = opened.alarms
