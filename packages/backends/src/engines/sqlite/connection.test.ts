@@ -20,7 +20,12 @@ test("SQLite maps as much of a store as the engine counts on", () => {
 
 test("each commit is synced, not only the journal's checkpoints", () => {
   const FULL = 2;
-  const connection = openConnection(":memory:");
-  expect(connection.pragma("synchronous", { simple: true })).toBe(FULL);
-  connection.close();
+  // In memory FULL is the default. For a file in WAL mode it is NORMAL.
+  const file = join(scratchDirectory("sqlite-sync"), "data.sqlite");
+  for (const time of ["created", "opened again"]) {
+    const connection = openConnection(file);
+    connection.exec("CREATE TABLE IF NOT EXISTS t (a)");
+    expect(connection.pragma("synchronous", { simple: true }), time).toBe(FULL);
+    connection.close();
+  }
 });
