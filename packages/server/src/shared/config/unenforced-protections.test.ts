@@ -1,4 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { Document } from "yaml";
+import { type Flag, flags } from "./flags.ts";
 import { parseConfig } from "./parse-config.ts";
 
 interface Given {
@@ -192,6 +194,39 @@ describe("a protection that is written where it is not read", () => {
     expect(parse({ file: `${MUTUAL}  crl-file: r` })).toMatchObject({
       config: { clientTls: { crlFile: "r" } },
     });
+  });
+});
+
+describe("a key that has lost its indentation", () => {
+  const nested = flags.filter(({ yaml }) => yaml?.includes("."));
+  /** These protect nothing, or are implied by a CA file. */
+  const HARMLESS = /skip-|^socket-|cert-auth$|^discovery-(token|endpoints|.*time(out)?)$/;
+  const sampleOf = ({ type, default: usual }: Flag) =>
+    type === "bool" ? usual !== "true" : type === "duration" ? "9s" : "a:1";
+  const cases = nested
+    .filter(({ name }) => !HARMLESS.test(name))
+    .flatMap((flag) =>
+      Array.from({ length: flag.yaml!.split(".").length - 1 }, (_, depth) => {
+        return [flag.yaml!, depth, flag] as const;
+      }),
+    );
+
+  // All other keys are in place, so the other section has the same key with the same value.
+  test.each(cases)("%s at depth %d is refused", (path, depth, flag) => {
+    const file = new Document({});
+    for (const other of nested) {
+      if (other !== flag) file.setIn(other.yaml!.split("."), sampleOf(other));
+    }
+    const keys = path.split(".");
+    file.setIn([...keys.slice(0, depth), keys.at(-1)], sampleOf(flag));
+    const place = keys.toReversed().join('" under "');
+    expect(outcomeOf({ file: String(file) })).toMatch(new RegExp(`unknown there: .*"${place}"`));
+  });
+
+  test("is refused if it was the only key of its section", () => {
+    expect(outcomeOf({ file: "peer-transport-security:\nallowed-cn: [a]" })).toContain(
+      '"allowed-cn" under "peer-transport-security"',
+    );
   });
 });
 

@@ -70,12 +70,12 @@ function lostVariables(inForce: InForce, { env, file }: Written): string[] {
 function lostKeys(inForce: InForce, { file }: Written): string[] {
   return (file?.unread ?? []).flatMap(({ keys, text, reason }) => {
     const flag = flagOfKey(keys);
-    const isProblem =
-      flag === undefined
-        ? text !== "false" && keys.some(namesProtection)
-        : isTextLost(flag, text, inForce);
-    if (text === "" || !isProblem) return [];
-    const remedy = flag === undefined ? "correct or remove it" : `write it once, as ${keyOf(flag)}`;
+    const meant = new Set([flag ?? [], flagsOfUnindented(keys, inForce.values)].flat());
+    const lost = [...meant].filter((each) => isTextLost(each, text, inForce));
+    const isUnknown = flag === undefined && text !== "false" && keys.some(namesProtection);
+    if (text === "" || (lost.length === 0 && !isUnknown)) return [];
+    const places = lost.map(keyOf).join(" or ");
+    const remedy = lost.length === 0 ? "correct or remove it" : `write it once, as ${places}`;
     const what = `the key "${keys.join(".")}" in ${file!.path}`;
     return `${what} would have no effect, since it ${reason}: ${remedy}`;
   });
@@ -194,6 +194,22 @@ function flagOfKey(keys: readonly string[]): Known | undefined {
   if (!/peer.*\./.test(dotted)) return meantFlag(dotted, last);
   const flag = meantFlag(`peer-${last}`, last.replace(/^client/, "peer"), last);
   return flag?.yaml?.startsWith("client-") ? undefined : flag;
+}
+
+/**
+ * The flags of the sections that have a key of this name. Nothing tells which section it has left,
+ * so each that is in use counts.
+ */
+function flagsOfUnindented(keys: readonly string[], values: FlagValues): Known[] {
+  const partsOf = ({ yaml }: Known) => yaml?.split(".") ?? [];
+  const nested = flags.filter((flag) => partsOf(flag).length > 1);
+  if (nested.some(({ yaml }) => yaml === keys.join(".").toLowerCase())) return [];
+  const name = lettersOf(keys.at(-1) ?? "");
+  const named = nested.filter((flag) => lettersOf(partsOf(flag).at(-1)!) === name);
+  const inUse = named.filter((flag) =>
+    nested.some((other) => partsOf(other)[0] === partsOf(flag)[0] && values.differs(other.name)),
+  );
+  return inUse.length > 0 ? inUse : named;
 }
 
 /** Former names, and those that are easily cut short. */
