@@ -326,3 +326,19 @@ it("names each of Kvorum's own settings that a configuration file overrides, and
     'ETCD_ENABLE_V2: set the key "enable-v2" in c.yml',
   ]);
 });
+
+it("warns of a setting beside a configuration file only if the file disagrees", () => {
+  const argv = ["--config-file=c.yml", "--cache-bytes=1", "--wal-dir=/w"];
+  const env = { ETCD_DATA_DIR: "/d", KVORUM_BACKEND: "sqlite", KVORUM_AUTO_REPAIR: "0" };
+  const file = "{data-dir: /d/, wal-dir: /w, cache-bytes: 1, auto-repair: false, backend: leveldb}";
+  const result = parseConfig({ argv, env, readFile: () => Buffer.from(file) });
+  if (result.kind !== "run") throw new Error(result.kind);
+  const warnings = result.notices.filter(({ isAboutInput }) => isAboutInput);
+  expect(warnings.map(({ fields }) => fields)).toEqual([
+    {
+      setting: "KVORUM_BACKEND",
+      key: "backend",
+      remedy: 'remove it, or change the key "backend" in c.yml',
+    },
+  ]);
+});

@@ -1,6 +1,8 @@
+import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { goQuote, hasLostBytes } from "@kvorum/base";
 import type { Config, LoggingConfig, LogLevel } from "./config.ts";
-import type { FlagValues } from "./flag-value.ts";
+import { type FlagValues, parseFlagValue } from "./flag-value.ts";
 import { flags } from "./flags.ts";
 import { helpText, usageText } from "./help.ts";
 import { hideSecrets } from "./hide-secrets.ts";
@@ -147,7 +149,7 @@ function engineSourceOf(values: FlagValues, env: Environment): SettingSource {
 }
 
 function fromFile(input: ParseInput, path: string, commandLine: FlagValues): ParseResult {
-  const notices = ignoredBesideFile(commandLine, { env: input.env, path });
+  const notices: Notice[] = [];
   let bytes: Uint8Array;
   try {
     bytes = input.readFile(path);
@@ -162,6 +164,7 @@ function fromFile(input: ParseInput, path: string, commandLine: FlagValues): Par
   }
   const loaded: Notice = { level: "info", message: FILE_LOADED, fields: { path } };
   const { values, legacy, unknownKeys, repeatedKeys, unread } = parsed;
+  notices.push(...ignoredBesideFile(commandLine, { env: input.env, path, values }));
   for (const key of unknownKeys) {
     const message = "unrecognized key in the configuration file has no effect";
     notices.push(ignoredInput(message, { path, key }));
@@ -266,21 +269,32 @@ function running(input: ParseInput): Notice {
 /**
  * Warnings for flags and variables beside a configuration file: Kvorum's own, those of auth, and the
  * directories. All are ignored, as in etcd; but whoever adds `--backend` expects that engine.
+ * A setting that agrees with the file gets no warning.
  * @param commandLine the values of the arguments alone
  */
 function ignoredBesideFile(
   commandLine: FlagValues,
-  { env, path }: { readonly env: Environment; readonly path: string },
+  file: { readonly env: Environment; readonly path: string; readonly values: FlagValues },
 ): Notice[] {
+  const { env, path, values } = file;
   return flags
     .filter(
       ({ section, name }) => section === "Kvorum" || section === "Auth" || name.endsWith("-dir"),
     )
     .flatMap((flag) => {
-      const variables = environmentNames(flag).filter((name) => env[name]);
-      const written = commandLine.isGiven(flag.name) ? [`--${flag.name}`, ...variables] : variables;
-      const remedy = `set the key "${flag.yaml}" in ${path}`;
+      const { name, yaml: key } = flag;
+      const plain = (value: unknown) => (name.endsWith("-dir") ? resolve(String(value)) : value);
+      const differs = (value: unknown) =>
+        !values.isGiven(name) || !isDeepStrictEqual(plain(value), plain(values.value(name)));
+      const written = environmentNames(flag).filter((variable) => {
+        if (!env[variable]) return false;
+        const parsed = parseFlagValue(flag, env[variable]);
+        return parsed.kind !== "ok" || differs(parsed.value);
+      });
+      if (commandLine.isGiven(name) && differs(commandLine.value(name)))
+        written.unshift(`--${name}`);
+      const remedy = `${values.isGiven(name) ? "remove it, or change" : "set"} the key "${key}" in ${path}`;
       const message = "setting has no effect beside a configuration file";
-      return written.map((setting) => ignoredInput(message, { setting, key: flag.yaml, remedy }));
+      return written.map((setting) => ignoredInput(message, { setting, key, remedy }));
     });
 }
