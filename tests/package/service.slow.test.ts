@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, existsSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
@@ -34,6 +34,13 @@ test("the unit's variables are those of flags", () => {
   ]);
   expect(pairs).not.toEqual([]);
   expect(configOf([], Object.fromEntries(pairs)).member.dataDir).toBe("%S/kvorum/data");
+});
+
+test("the unit may write the shipped backup, but names no path on its share, which may be dead", () => {
+  const share = fileURLToPath(parse(read("packaging", "kvorum.yaml"))["backup-url"]);
+  const settings = read("packaging", "kvorum.service").replace(/^#.*/gm, "");
+  expect(settings).not.toContain(share);
+  expect(settings).toContain(`\nReadWritePaths=-${dirname(share)}\n`);
 });
 
 test("what the image copies is there, and can be executed", () => {
