@@ -35,5 +35,5 @@ USER 2379:2379
 WORKDIR /var/lib/kvorum
 VOLUME /var/lib/kvorum
 EXPOSE 2379 2380
-HEALTHCHECK --start-period=30s --timeout=5s CMD ["container-health"]
+HEALTHCHECK --start-period=60s --timeout=5s CMD ["container-health"]
 ENTRYPOINT ["container-start"]

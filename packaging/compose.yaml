@@ -17,6 +17,7 @@ x-member: &member
   stop_grace_period: 30s
 
 # A member with an empty volume joins these members, takes its former place, or founds the cluster.
+# Founding takes about 35 seconds, because DNS caches may hide these names from a running member.
 x-cluster: &cluster
   KVORUM_JOIN: http://kvorum-1:2380,http://kvorum-2:2380,http://kvorum-3:2380
   ETCD_AUTO_COMPACTION_MODE: space

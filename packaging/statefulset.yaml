@@ -34,7 +34,7 @@ spec:
   # A further pod joins by itself, if the certificate has its name. Before you lower this, run
   # `kvorumctl member remove POD` for each pod that goes, and afterwards delete its volume claim.
   replicas: 3
-  # No cluster is founded before all pods in KVORUM_JOIN run.
+  # No cluster is founded before all pods in KVORUM_JOIN have run for about 35 seconds.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app.kubernetes.io/name: kvorum }
@@ -73,6 +73,8 @@ spec:
             # A pod with an empty volume joins these, takes its former place, or founds the cluster.
             - name: KVORUM_JOIN
               value: https://kvorum-0.$(DOMAIN):2380,https://kvorum-1.$(DOMAIN):2380,https://kvorum-2.$(DOMAIN):2380
+            # Add this once the cluster runs. Pods that have lost their volumes then never found an empty one.
+            # - { name: ETCD_INITIAL_CLUSTER_STATE, value: existing }
             # Drops the oldest revisions before the store fills up.
             - { name: ETCD_AUTO_COMPACTION_MODE, value: space }
             # The kubelet has no client certificate. This port serves only probes and metrics.

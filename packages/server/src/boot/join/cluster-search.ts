@@ -82,7 +82,7 @@ export class ClusterSearch {
       const step = await (joinUrls ? this.#tryListed(joinUrls) : this.#tryStatic());
       signal?.throwIfAborted();
       if (step.kind !== "wait") return step;
-      phase.enter("searching", step.reason);
+      phase.enter("searching", step.reason, step.plannedMs);
       await pause(clock, joinTiming.retryMs, signal);
       await directory.check();
     }
@@ -137,8 +137,8 @@ export class ClusterSearch {
     await directory.check();
     const staged = await backup?.restore();
     if (staged !== undefined) return { kind: "restore", founderUrls, ...staged };
-    const reason = this.#objection() ?? objection;
-    return reason === undefined ? { kind: "found", founderUrls } : wait(reason);
+    const own = this.#objection();
+    return own === undefined ? (objection ?? { kind: "found", founderUrls }) : wait(own);
   }
 
   async #tryListed(joinUrls: readonly string[]): Promise<Step> {

@@ -17,7 +17,7 @@ function decide(list: List, tokens: readonly string[] = []) {
     const value = joinpb.Empty.create({
       request,
       listedUrls,
-      quietMs: 10,
+      quietMs: 30_010,
       localAddress,
       ...changes,
     });
@@ -61,6 +61,25 @@ test.for<[string, List]>([
   expect(decide(list)).toEqual({ kind: "wait", reason });
 });
 
+const RECENT = { quietMs: 30_009 };
+const NAMED = {
+  ...RECENT,
+  request: joinpb.JoinRequest.create({ id: 2n, peerUrls: ["http://b:2380"] }),
+};
+
+// biome-ignore format: a table reads best as rows.
+test.for<[string, List, boolean]>([
+  ["names", { a: [ONE], b: [["10.0.0.2", 2, RECENT]] }, true],
+  ["a name that begins like an address", { "10.0.0.1": [ONE], "10.0.0.2.example": [["10.0.0.2", 2, RECENT]] }, true],
+  ["a name that is only advertised", { "10.0.0.1": [ONE], "10.0.0.2": [["10.0.0.2", 2, NAMED]] }, true],
+  ["addresses", { "10.0.0.1": [ONE], "[fd00::2]": [["fd00::2", 2, { ...RECENT, localAddress: "[fd00::2]:2380" }]] }, false],
+  ["localhost", { localhost: [["127.0.0.1", 1, { ...RECENT, localAddress: "127.0.0.1:2380" }]] }, false],
+])("whether an empty cluster waits for DNS caches with %s", ([, list, waits]) => {
+  const wait = { reason: expect.stringMatching(/30 s more, since a DNS cache/), plannedMs: 30_000 };
+  // A restore may go ahead.
+  expect(decide(list)).toMatchObject({ kind: "found", objection: waits ? wait : undefined });
+});
+
 test("only tokens that were given must be equal", () => {
   const list = { a: [ONE], b: [TWO] };
   expect(decide(list, ["x", ""]).kind).toBe("found");
@@ -71,7 +90,7 @@ test("only tokens that were given must be equal", () => {
 
 test("any listed member can object to an empty cluster", () => {
   expect(decide({ a: [ONE], b: [["10.0.0.2", 2, { objection: "why" }]] })).toMatchObject({
-    objection: "http://b:2380 joins no empty cluster: why",
+    objection: { reason: "http://b:2380 joins no empty cluster: why" },
   });
 });
 

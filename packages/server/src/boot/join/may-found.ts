@@ -1,10 +1,13 @@
 import type { joinpb } from "@kvorum/api";
 import { goQuote, type MemberId } from "@kvorum/base";
 import type { Sighting } from "../../replication/membership/join/look-at.ts";
+import { joinTiming } from "../../replication/membership/join/waiting.ts";
 
 export interface Wait {
   readonly kind: "wait";
   readonly reason: string;
+  /** How long this wait takes if all is well; absent if it may mean that something is wrong. */
+  readonly plannedMs?: number;
 }
 
 export type Founding =
@@ -13,8 +16,8 @@ export type Founding =
       readonly kind: "found";
       /** One advertised URL of each listed member. */
       readonly founderUrls: string[];
-      /** Why the cluster must not begin empty, as a listed member says; undefined if it may. */
-      readonly objection: string | undefined;
+      /** Why the cluster must not begin empty; undefined if it may. */
+      readonly objection: Wait | undefined;
       /** Why this member must not restore the archive that it sees; undefined if it may. */
       readonly dissent: string | undefined;
     };
@@ -52,17 +55,38 @@ export function mayFound(
   if (difference !== undefined) return wait(difference);
   if (listed.some((member) => member.quietMs < quietMs)) {
     const rule = `no cluster may have called a member of --join for ${quietMs} ms`;
-    return wait(`before one is founded, ${rule}`);
+    return { ...wait(`before one is founded, ${rule}`), plannedMs: quietMs };
   }
   const objector = listed.find(({ objection }) => objection !== "");
-  const objection = objector && `${objector.url} joins no empty cluster: ${objector.objection}`;
+  const objection = objector
+    ? wait(`${objector.url} joins no empty cluster: ${objector.objection}`)
+    : dnsWaitOf(listed, quietMs);
   if (listed[0]!.request?.id !== id) {
     const turn = `${listed[0]!.url} is to found the cluster`;
-    return wait(objection === undefined ? turn : `${turn}, and ${objection}`);
+    return objection ? { ...objection, reason: `${turn}, and ${objection.reason}` } : wait(turn);
   }
   // A member may be listed with several of its URLs.
   const founderUrls = new Set(listed.flatMap(({ request }) => request?.peerUrls[0] ?? []));
   return { kind: "found", founderUrls: [...founderUrls], objection, dissent: dissentOf(listed) };
+}
+
+const HOST_NAME = /^https?:\/\/(?!(localhost|[\d.]+|\[.*\]):)/i;
+
+/**
+ * A member that has the data calls the listed and the advertised URLs. A restore needs no such wait,
+ * since that member keeps the archive's owner record alive.
+ */
+function dnsWaitOf(listed: readonly Listed[], quietMs: number): Wait | undefined {
+  const urls = listed.flatMap(({ url, request }) => [url, ...(request?.peerUrls ?? [])]);
+  const named = urls.find((url) => HOST_NAME.test(url));
+  const plannedMs = joinTiming.dnsCacheMs;
+  if (named === undefined || listed.every((member) => member.quietMs >= quietMs + plannedMs))
+    return undefined;
+  const cause = `a DNS cache may hide ${named} from a member that has data`;
+  return {
+    ...wait(`an empty cluster waits ${plannedMs / 1_000} s more, since ${cause}`),
+    plannedMs,
+  };
 }
 
 /** Members may see different directories at one URL, and the founder's may be the outdated one. */

@@ -55,6 +55,8 @@ export class Phase {
   #name: PhaseName = "opening";
   #reason: string | (() => string) | undefined;
   #remindedMs = 0;
+  /** The longest planned wait of this phase so far. */
+  #plannedMs = 0;
 
   constructor(options: { readonly clock: Clock; readonly logger: Logger }) {
     this.#options = options;
@@ -94,15 +96,21 @@ export class Phase {
    *
    * Only a new start leaves "stopping", since steps may still end while the member stops.
    * @param reason a function if the reason changes while no step runs; that is not logged
+   * @param plannedMs how long this wait takes in a sound start. It puts the warning off, but only
+   *   once in a phase, so a wait that keeps beginning anew is still warned of.
    */
-  enter(name: PhaseName, reason?: string | (() => string)): void {
+  enter(name: PhaseName, reason?: string | (() => string), plannedMs = 0): void {
     if (this.#name === "stopping" && name !== "opening") return;
     if (this.#name === "fenced" && (name === "ready" || name === "serving")) return;
     const { clock, logger } = this.#options;
     const isNewPhase = name !== this.#name;
     const isNews = isNewPhase || reason !== this.#reason;
+    if (isNewPhase || plannedMs > this.#plannedMs) {
+      this.#plannedMs = plannedMs;
+      this.#remindedMs = clock.nowMs() + plannedMs;
+    }
     const isDue = !isNewPhase && clock.nowMs() - this.#remindedMs >= serverLimits.waitReminderMs;
-    if (isNewPhase || isDue) this.#remindedMs = clock.nowMs();
+    if (isDue) this.#remindedMs = clock.nowMs();
     this.#name = name;
     this.#reason = reason;
     const { waitLine }: PhaseText = PHASES[name];

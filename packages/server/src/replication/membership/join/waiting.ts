@@ -16,4 +16,9 @@ export const joinTiming = {
    * ten times a second, but its last dial may first have to time out.
    */
   quietMs: ({ electionTimeoutMs }: Timing) => peerLimits.dialTimeoutBaseMs + 3 * electionTimeoutMs,
+  /**
+   * A running member may dial a name's former address for this long, and so call nobody.
+   * Source: the TTL of CoreDNS's cache in Kubernetes.
+   */
+  dnsCacheMs: 30_000,
 } as const;
