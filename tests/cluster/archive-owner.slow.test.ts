@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import type { EmbeddedServer } from "@kvorum/server";
-import { beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { backupLimits } from "../../packages/backup/src/limits.ts";
 import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
 import { backupJson, backupMetrics, backupVerb } from "../support/backup.ts";
@@ -138,6 +138,11 @@ test("the stop of a member that keeps its data in the backup fails if that lacks
     .stop()
     .finally(() => Object.assign(backupLimits, { stopStallMs: DEADLINE_MS }));
   await expect(stopping).rejects.toThrow("may lack this member's last entries: revisions 2 to 2");
+  // `await using` must leave the program's own error as it is.
+  const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warning.mockRestore());
+  await (member as typeof member & AsyncDisposable)[Symbol.asyncDispose]();
+  expect(warning.mock.calls.join()).toMatch(/stop failed.*revisions 2 to 2/);
   cluster.forget();
   renameSync(`${directory}.away`, directory);
   expect(await backupJson("list", url)).toMatchObject({ owner: { isReleased: false } });

@@ -48,8 +48,9 @@ export interface ClientOptions {
   /** -1 (the default) means no limit. */
   readonly receiveBytesMax?: number;
   /**
-   * Receives problems that fail no call: a watch or keepalive stream that stays down, and
-   * certificates that need attention. By default, certificate problems become process warnings.
+   * Receives problems that fail no call: a watch or keepalive stream that stays down, certificates
+   * that need attention, and a lock that `await using` can't release. By default, the last two
+   * become process warnings.
    */
   readonly onWarning?: (text: string) => void;
   /** The remedy that errors name for an untrusted certificate, such as a program's own flag. */

@@ -48,7 +48,8 @@ export interface EmbedEngineOptions extends Omit<EmbedOptions, "backend" | "prev
 /**
  * Starts a member in this process and resolves once it is serving. Several members can run side by
  * side, each with its own data directory. They share the process's IO threads, which end with the
- * last of them. With `await using`, the member stops at the end of the block.
+ * last of them. With `await using`, the member stops at the end of the block, and a failure of that
+ * stop becomes a process warning.
  * @throws StartError that says what failed, or that the member was removed from its cluster, or
  *   that the start was aborted; Error if an option is invalid, if the engine needs a `dataDir`
  *   and none is given, or if Node is too old

@@ -186,7 +186,8 @@ export class Leadership {
     return this.#session.end();
   }
 
+  /** As `resign`, but a failure goes to the client's `onWarning`, and is not thrown. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.resign();
+    return this.#session.dispose();
   }
 }

@@ -67,8 +67,9 @@ export class Lock {
     return this.#session.end();
   }
 
+  /** As `unlock`, but a failure goes to the client's `onWarning`, and is not thrown. */
   [Symbol.asyncDispose](): Promise<void> {
-    return this.unlock();
+    return this.#session.dispose();
   }
 }
 

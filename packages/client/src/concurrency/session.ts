@@ -29,6 +29,8 @@ export interface RecipeClient {
   readonly kv: Kv;
   readonly lease: Lease;
   watch(key: Bytes, options?: WatchOptions): Watcher;
+  /** @internal */
+  warn(text: string): void;
 }
 
 /** A lease that is kept alive for one lock or candidate. The counterpart of concurrency.Session. */
@@ -118,6 +120,17 @@ export class Session {
   async abandon(): Promise<void> {
     const bounds = { signal: undefined, deadlineMs: nodeClock.nowMs() + limits.dialTimeoutMs };
     await unlessAborted(this.end(), bounds, nodeClock).catch(() => undefined);
+  }
+
+  /**
+   * Ends the session for `await using`. It only warns of a failure, since an error would wrap the
+   * block's own error in a SuppressedError.
+   */
+  dispose(): Promise<void> {
+    return this.end().catch((error: unknown) => {
+      const what = "a lock or leadership could not be released, and lasts until its lease expires";
+      this.#client.warn(`${what}: ${asClientError(error).message}`);
+    });
   }
 
   /**

@@ -1,3 +1,4 @@
+import { warnOfMisuse } from "@kvorum/base/node";
 import { Election } from "../concurrency/election.ts";
 import { type Lock, lock, tryLock } from "../concurrency/lock.ts";
 import type { SessionOptions } from "../concurrency/session.ts";
@@ -71,6 +72,11 @@ export class Keyspace {
   /** See Client.election. */
   election(name: Bytes): Election {
     return new Election(this, name);
+  }
+
+  /** @internal */
+  warn(text: string): void {
+    (this.#parts.transport.onWarning ?? warnOfMisuse)(text);
   }
 
   /** The keys below a further prefix. */

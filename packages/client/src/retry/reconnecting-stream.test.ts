@@ -141,6 +141,8 @@ test.each([
       else done(null, LeaseRevokeResponse.create({ header: headerAt(2) }));
     },
   });
-  await Session.use(client({ endpoints: [endpoint] }), {}, (session) => session.end());
+  await Session.use(client({ endpoints: [endpoint] }).namespace("a/"), {}, (session) =>
+    session.end(),
+  );
   expect(revokes).toBe(2);
 });

@@ -87,6 +87,39 @@ test("a lock is released however many tries that takes without a leader", async 
   expect(revokes).toBe(5);
 });
 
+test.for(["lock", "leadership"])(
+  "a %s that `await using` can't release hides no error",
+  async (kind) => {
+    const warning = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+    onTestFinished(() => warning.mockRestore());
+    const header = headerAt(7);
+    const client = await clientOf({
+      leaseGrant: (_call, done) => done(null, { header, ID: 5n, TTL: 60, error: "" }),
+      leaseKeepAlive: (stream) => stream.on("error", () => undefined),
+      txn: (_call, done) => done(null, TxnResponse.create({ header, succeeded: true, responses })),
+      put: (_call, done) => done(null, PutResponse.create({ header })),
+      // No earlier key is in the queue.
+      range: ({ request }, done) =>
+        done(null, RangeResponse.create({ header, kvs: request.keysOnly ? [] : kvs })),
+      leaseRevoke: (_call, done) => done({ code: status.PERMISSION_DENIED, details: `no ${kind}` }),
+    });
+    const kvs = [{ key: Buffer.from("e/5"), createRevision: 7, lease: 5n }];
+    const responses = [
+      { response: { $case: "responsePut" as const, value: { header } } },
+      { response: { $case: "responseRange" as const, value: { kvs } } },
+    ];
+    const own = new Error("the program's own");
+    const program = async () => {
+      await using _held = await (kind === "lock"
+        ? client.lock("e")
+        : client.election("e").campaign(""));
+      throw own;
+    };
+    await expect(program()).rejects.toBe(own);
+    expect(warning.mock.calls.join()).toMatch(new RegExp(`could not be released.*no ${kind}`));
+  },
+);
+
 /** Many puts have been refused once by a member without a leader; the client's clock stands still. */
 async function refusedPuts(options: Parameters<Client["kv"]["put"]>[2] = {}) {
   const member = { hasLeader: false, puts: 0, refusal: NO_LEADER };

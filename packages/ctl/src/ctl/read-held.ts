@@ -23,7 +23,7 @@ export async function readHeld(
     // If the release also fails, or takes too long, the key's lease expires.
     await new Promise<unknown>((resolve) => {
       const timer = nodeClock.after(RELEASE_MS_MAX, () => resolve(undefined));
-      held[Symbol.asyncDispose]()
+      ("unlock" in held ? held.unlock() : held.resign())
         .then(resolve, resolve)
         .finally(() => timer.clear());
     });

@@ -1,4 +1,5 @@
-import { nodeClock } from "@kvorum/base/node";
+import { messageOf } from "@kvorum/base";
+import { nodeClock, warnOfMisuse } from "@kvorum/base/node";
 import { Client, type ClientOptions } from "@kvorum/client";
 import { findReason } from "../../shared/http/health.ts";
 import type { Logger } from "../../shared/observe/logger.ts";
@@ -117,7 +118,11 @@ export function embeddedServerOf(
     },
     leave,
     stop,
-    [Symbol.asyncDispose]: stop,
+    // An error would wrap the block's own error in a SuppressedError.
+    [Symbol.asyncDispose]: () =>
+      stop().catch((error: unknown) =>
+        warnOfMisuse(`the member's stop failed: ${messageOf(error)}`),
+      ),
   };
 }
 
