@@ -119,13 +119,14 @@ groups:
           description: Run kvorumctl check cluster, and see docs/operations/cluster.md#two-clusters.
 
       # Less than a tenth of the lifetime is left, so a certificate that is renewed in time is quiet.
+      # It fires at most 90 days ahead, since a start date may lie long before the issue.
       - alert: KvorumCertificateExpires
         expr: |
           (
-            kvorum_certificate_not_after_timestamp_seconds - time() < 0.1 * (
+            kvorum_certificate_not_after_timestamp_seconds - time() < clamp_max(0.1 * (
               kvorum_certificate_not_after_timestamp_seconds
               - kvorum_certificate_not_before_timestamp_seconds
-            )
+            ), 90 * 86400)
           ) * ignoring (raft_cluster, flag, position, subject)
           group_left (raft_cluster) kvorum:member_scraped:timestamp
         for: 1m

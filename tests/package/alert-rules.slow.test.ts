@@ -81,6 +81,12 @@ const CASES: readonly Case[] = [
     [certificate("not_before"), steady(-30_900_000), steady(-1_800)],
     [certificate("not_after"), steady(600_000), steady(1_800)],
   ],
+  // Both begin in the year 1. One has 89 days left, and the sound one 91.
+  [
+    "KvorumCertificateExpires",
+    [certificate("not_before"), steady(-62_135_596_800), steady(-62_135_596_800)],
+    [certificate("not_after"), steady(89 * 86_400), steady(91 * 86_400)],
+  ],
   // It has expired. The sound one was renewed in minute 10.
   [
     "KvorumCertificateExpires",

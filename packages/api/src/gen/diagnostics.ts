@@ -293,7 +293,7 @@ export interface Certificate {
   /** Since 1970. */
   notBeforeMs: number;
   notAfterMs: number;
-  /** Less than a tenth of its lifetime is left, or none. */
+  /** Less than a tenth of its lifetime is left, and less than 90 days. */
   isExpiring: boolean;
 }
 

@@ -63,6 +63,17 @@ test("a short-lived certificate is quiet until its last tenth, and an error afte
   expect(lines).toEqual(["error CN=leaf"]);
 });
 
+test.for([
+  [91, false],
+  [89, true],
+] as const)(
+  "with a start 50 years ago and %d days left, expiring is %s",
+  async ([left, isExpiring]) => {
+    const { watch } = watching("client", filesOf(await issue({ days: [-50 * 365, left] })));
+    expect(watch.list()).toMatchObject([{ isExpiring }]);
+  },
+);
+
 test("a renewal counts only once its key fits, since the old pair serves until then", async () => {
   const files = filesOf(await issue({ days: [-100, 1] }));
   const { watch } = watching("client", files);

@@ -9,9 +9,11 @@ import { readAuthorities, readPemFile, WatchedFiles } from "./watched-files.ts";
 
 /**
  * A certificate is expiring once less than this fraction of its lifetime is left, so one that is
- * renewed in time is never reported, however short its life. The alert has the same figure.
+ * renewed in time is never reported, however short its life. The alert has the same figures.
  */
 const EXPIRING_FRACTION = 0.1;
+/** But no earlier than this before its end, since its start date may lie long before its issue. */
+const EXPIRING_MS_MAX = 90 * 86_400_000;
 const CHECK_MS = 10_000;
 const REMINDER_MS = 3_600_000;
 
@@ -58,7 +60,8 @@ export class CertificateWatch {
     return [...new Map(all.map((one) => [`${one.flag} ${one.position}`, one])).values()].map(
       (one) => {
         const lifetimeMs = one.notAfterMs - one.notBeforeMs;
-        return { ...one, isExpiring: one.notAfterMs - nowMs < EXPIRING_FRACTION * lifetimeMs };
+        const noticeMs = Math.min(EXPIRING_FRACTION * lifetimeMs, EXPIRING_MS_MAX);
+        return { ...one, isExpiring: one.notAfterMs - nowMs < noticeMs };
       },
     );
   }
