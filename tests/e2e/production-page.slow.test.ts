@@ -12,6 +12,8 @@ testUnless(whyNoSite())(
   "the page's commands give a cluster with users, a backup, limits and metrics, which outlives its disks",
   async () => {
     const site = await Site.install();
+    // Python checks certificates this strictly.
+    await site.shell("openssl verify -x509_strict -CAfile ca.pem */cert.pem");
     const { users, prometheus, lostDisks } = site.page;
     const members = HOSTS.map((host) => site.start(host));
     expect(await site.shell(users)).toContain("Authentication Enabled");
