@@ -118,12 +118,13 @@ export function embeddedServerOf(
     },
     leave,
     stop,
-    // An error would wrap the block's own error in a SuppressedError.
-    [Symbol.asyncDispose]: () =>
-      stop().catch((error: unknown) =>
-        warnOfMisuse(`the member's stop failed: ${messageOf(error)}`),
-      ),
+    [Symbol.asyncDispose]: () => stop().catch(warnOfFailedStop),
   };
+}
+
+/** An error of a disposal would wrap the block's own error in a SuppressedError. */
+function warnOfFailedStop(error: unknown): void {
+  warnOfMisuse(`the member's stop failed: ${messageOf(error)}`);
 }
 
 /** Empty if the member is healthy. Unlike `/health`, it reports a learner, which refuses clients. */
