@@ -13,9 +13,9 @@ test("a node that hangs in its stop is eventually ended", async () => {
   const stopper = new Stopper({ logger, exit: exit as never, notify, onFault: vi.fn() });
   stopper.serving({ stop: () => new Promise(() => {}) } as unknown as RunningNode);
   const ended = stopper.removed();
-  await vi.advanceTimersByTimeAsync(10_000);
+  await vi.advanceTimersByTimeAsync(22_000);
   expect(exit).not.toHaveBeenCalled();
-  await vi.advanceTimersByTimeAsync(10_000);
+  await vi.advanceTimersByTimeAsync(1_000);
   await ended;
   expect(exit).toHaveBeenCalledExactlyOnceWith(0);
   expect(notify).toHaveBeenCalledWith("STOPPING=1");
