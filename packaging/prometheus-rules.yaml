@@ -123,10 +123,11 @@ groups:
       - alert: KvorumCertificateExpires
         expr: |
           (
-            kvorum_certificate_not_after_timestamp_seconds - time() < clamp_max(0.1 * (
+            kvorum_certificate_not_after_timestamp_seconds - time() < 0.1 * clamp_max(
               kvorum_certificate_not_after_timestamp_seconds
-              - kvorum_certificate_not_before_timestamp_seconds
-            ), 90 * 86400)
+              - kvorum_certificate_not_before_timestamp_seconds,
+              900 * 86400
+            )
           ) * ignoring (raft_cluster, flag, position, subject)
           group_left (raft_cluster) kvorum:member_scraped:timestamp
         for: 1m

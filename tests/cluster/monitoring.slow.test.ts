@@ -20,9 +20,10 @@ import { maintenance } from "../support/rpc.ts";
 import { testUnless } from "../support/skip.ts";
 
 const PATIENT = { timeout: 90_000, interval: 500 };
-/** These find nothing without a repair or an outage, even without their thresholds. */
+/** These find nothing without a repair, a restore or an outage, even without their thresholds. */
 const NEED_TROUBLE = [
   "KvorumStoreRepaired",
+  "KvorumRestoredFromBackup",
   "KvorumPeerUnreachable",
   "KvorumNotServing",
   "KvorumClusterNotScraped",
