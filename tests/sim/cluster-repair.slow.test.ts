@@ -8,7 +8,7 @@ describeSeeds({
   name: "a simulated cluster with damaged stores",
   hasDamage: true,
   seeds: 4,
-  preferredSeeds: [3, 1, 6, 4, 8, 9, 12, 13, 17],
+  preferredSeeds: [66, 55, 218, 235, 50, 56, 76],
   replayed: { path: "store within the log", sizes: [3] },
   paths: [
     "corrupt record",
