@@ -4,9 +4,13 @@ import { expect, test } from "vitest";
 
 const KVORUM = fileURLToPath(new URL("../../dist/bin/kvorum.cjs", import.meta.url));
 
-/** Prints, as the process ends, what V8 makes of its version and its flags. */
+/**
+ * Prints, as the process ends, what V8 makes of its version and its flags. It disables the timers
+ * with which the launcher sets other flags later, since a starved process would reach those.
+ */
 const PROBE = `data:text/javascript,
   import { cachedDataVersionTag } from "node:v8";
+  globalThis.setTimeout = () => ({ unref() {} });
   process.on("exit", () => console.log("tag", cachedDataVersionTag()));`;
 
 function tagAfter(...args: string[]): string {
