@@ -4,11 +4,11 @@ export { nodeClock, TIMER_MS_MAX } from "./node/clock.ts";
 export { limitDial, sharedLookup } from "./node/dial.ts";
 export { nodeFileSystem } from "./node/file-system.ts";
 export { freeBytesAt } from "./node/free-bytes.ts";
-export { heldDirectories, pinDirectory } from "./node/held-directories.ts";
 export { withoutPreloads } from "./node/host-flags.ts";
 export {
   type FileHandle,
   fallocate,
+  heldDirectories,
   lstat,
   mkdir,
   open,
@@ -24,6 +24,7 @@ export { makeDirectorySync } from "./node/make-directory-sync.ts";
 export { withManualPaths } from "./node/manual-paths.ts";
 export { memoryLimitBytes } from "./node/memory-limit.ts";
 export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.ts";
+export { pinDirectory } from "./node/pin-directory.ts";
 export { ignoreDebugSignal, ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signals.ts";
 export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.ts";
 export { type Build, buildName, thisBuild } from "./node/this-build.ts";

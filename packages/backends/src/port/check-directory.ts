@@ -4,14 +4,24 @@ import { BackendError } from "./port.ts";
 
 /**
  * Call it before work in which a library or another thread may open a store's files by their paths.
+ * The checks of one path end in call order.
  * @throws BackendError "IO" if the path no longer leads into the directory that the member holds
  */
-export function checkDirectory(path: string): void {
+export function checkDirectory(path: string): Promise<void> {
+  return heldDirectories.check(path).catch(throwMoved);
+}
+
+/** As `checkDirectory`, but it stops the event loop for as long as the disk hangs. */
+export function checkDirectorySync(path: string): void {
   try {
-    heldDirectories.check(path);
+    heldDirectories.checkSync(path);
   } catch (cause) {
-    throw new BackendError("IO", messageOf(cause), { cause });
+    throwMoved(cause);
   }
+}
+
+function throwMoved(cause: unknown): never {
+  throw new BackendError("IO", messageOf(cause), { cause });
 }
 
 /**
@@ -21,7 +31,7 @@ export function checkDirectory(path: string): void {
  */
 export function lastingDirectory(path: string): { readonly path: string } & Disposable {
   if (!heldDirectories.has(path)) return { path, [Symbol.dispose]() {} };
-  checkDirectory(path);
+  checkDirectorySync(path);
   const pinned = pinDirectory(path);
   return { path: pinned.lastingPath() ?? path, [Symbol.dispose]: () => pinned.close() };
 }

@@ -1,4 +1,4 @@
-import { checkDirectory } from "./check-directory.ts";
+import { checkDirectory, checkDirectorySync } from "./check-directory.ts";
 import { faultOfCapabilities } from "./engine-module.ts";
 import { type Backend, BackendError, type Engine, type View } from "./port.ts";
 
@@ -48,13 +48,13 @@ async function plainBackend(backend: Backend, engine: Engine, directory: string)
     );
   }
   const checked = async <Result>(work: () => Promise<Result>): Promise<Result> => {
-    checkDirectory(directory);
+    checkDirectorySync(directory);
     return work();
   };
   return {
     capabilities,
     get: (bucket, key) => backend.get(bucket, key),
-    commit: (ops) => checked(() => backend.commit(ops)),
+    commit: (ops) => checkDirectory(directory).then(() => backend.commit(ops)),
     view: async () => plainView(await checked(() => backend.view())),
     stat: () => backend.stat(),
     ...(backend.counters && { counters: () => backend.counters!() }),

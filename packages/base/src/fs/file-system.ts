@@ -86,5 +86,5 @@ export interface FileSystem {
    */
   holdDirectory(path: string): Disposable;
   /** @throws Error "EMOVED" if a held directory around `path` is no longer at its path */
-  checkHeld(path: string): void;
+  checkHeld(path: string): Promise<void>;
 }

@@ -4,6 +4,8 @@ import { resolve, sep } from "node:path";
 export interface PinnedDirectory {
   /** False only on proof: the path leads to another directory, or to none. */
   isAtItsPath(): boolean;
+  /** As `isAtItsPath`, without blocking this thread. False is only a suspicion. It never rejects. */
+  seemsAtItsPath(): Promise<boolean>;
   close(): void;
 }
 
@@ -12,6 +14,7 @@ interface Hold {
   /** Absolute, and ends with a separator. */
   readonly prefix: string;
   readonly pinned: PinnedDirectory;
+  lastCheck?: Promise<boolean>;
 }
 
 /**
@@ -32,17 +35,30 @@ export class HeldDirectories {
     return this.#around(path).length > 0;
   }
 
-  /** @throws Error "EMOVED" if a held directory around `path` is no longer at its path */
-  check(path: string): void {
+  /**
+   * The checks of a directory run one at a time. So those of one path end in call order, and a disk
+   * that hangs takes one thread.
+   * @throws Error "EMOVED" if a held directory around `path` is no longer at its path
+   */
+  async check(path: string): Promise<void> {
+    for (const hold of this.#around(path)) {
+      const look = () => hold.pinned.seemsAtItsPath();
+      hold.lastCheck = hold.lastCheck?.then(look) ?? look();
+      // The disk has just responded, and the hold may have ended meanwhile.
+      if (!(await hold.lastCheck)) this.checkSync(path);
+    }
+  }
+
+  /** As `check`, but it stops this thread for as long as the disk hangs. */
+  checkSync(path: string): void {
     const moved = this.#around(path).find(({ pinned }) => !pinned.isAtItsPath());
     if (moved !== undefined) {
       throw Object.assign(new Error(movedText(moved.path)), { code: "EMOVED", path: moved.path });
     }
   }
 
-  /** As `check`, before the holder itself removes or renames `path`, which ends the holds within. */
+  /** Ends the holds within `path`, before the holder itself removes or renames it. Check it first. */
   vacate(path: string): void {
-    this.check(path);
     for (const hold of this.#holds) if (hold.prefix.startsWith(prefixOf(path))) this.#release(hold);
   }
 

@@ -2,9 +2,9 @@ import { closeSync, constants, existsSync, fsyncSync, openSync, writeFileSync } 
 import { dirname } from "node:path";
 import type { File, FileSystem, OpenMode } from "../fs/file-system.ts";
 import { freeBytesAt } from "./free-bytes.ts";
-import { heldDirectories, pinDirectory } from "./held-directories.ts";
 import {
   type FileHandle,
+  heldDirectories,
   link,
   lstat,
   mkdir,
@@ -17,6 +17,7 @@ import {
   stat,
   symlink,
 } from "./io/blocking-calls.ts";
+import { pinDirectory } from "./pin-directory.ts";
 
 const OWNER_ONLY_FILE = 0o600;
 const OWNER_ONLY_DIRECTORY = 0o700;
@@ -147,7 +148,7 @@ export const nodeFileSystem: FileSystem = {
     }
   },
   writeFileSync(path, bytes) {
-    heldDirectories.check(path);
+    heldDirectories.checkSync(path);
     try {
       writeFileSync(path, bytes, { mode: OWNER_ONLY_FILE, flush: true });
     } finally {

@@ -129,7 +129,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async open(path: string, mode: OpenMode): Promise<File> {
     this.#enter("open", path);
-    this.#held.check(path);
+    this.#held.checkSync(path);
     const isDurable = mode.endsWith("-durable");
     let node: MemoryFileNode;
     if (mode.startsWith("create")) {
@@ -144,7 +144,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async readFile(path: string): Promise<Buffer> {
     this.#enter("read", path);
-    this.#held.check(path);
+    this.#held.checkSync(path);
     const node = fileAt(this.#live, path, "read");
     const bytes = Buffer.alloc(node.sizeBytes);
     node.read(bytes, 0);
@@ -153,7 +153,7 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   async writeFile(path: string, bytes: Uint8Array): Promise<void> {
-    this.#held.check(path);
+    this.#held.checkSync(path);
     const found = findNode(this.#live, path);
     if (found instanceof MemoryDirectoryNode) throw systemError("EISDIR", "open", path);
     const begin = () => {
@@ -181,7 +181,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async makeDirectory(path: string): Promise<void> {
     this.#enter("makeDirectory", path);
-    this.#held.check(path);
+    this.#held.checkSync(path);
     let directory = this.#live;
     for (const name of pathParts(path)) {
       let child = directory.children.get(name);
@@ -198,6 +198,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async rename(from: string, to: string): Promise<void> {
     this.#enter("rename", from);
+    for (const path of [from, to]) this.#held.checkSync(path);
     for (const path of [from, to]) this.#held.vacate(path);
     const node = findNode(this.#live, from);
     if (node === undefined) throw systemError("ENOENT", "rename", from);
@@ -219,7 +220,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async link(existing: string, added: string): Promise<void> {
     this.#enter("rename", existing);
-    for (const path of [existing, added]) this.#held.check(path);
+    for (const path of [existing, added]) this.#held.checkSync(path);
     const node = fileAt(this.#live, existing, "link");
     if (findNode(this.#live, added)) throw systemError("EEXIST", "link", added);
     this.#changeNames([{ ...parentOf(this.#live, added, "link"), node }]);
@@ -228,6 +229,7 @@ export class MemoryFileSystem implements FileSystem {
 
   async remove(path: string, options?: { readonly recursive: boolean }): Promise<void> {
     this.#enter("remove", path);
+    this.#held.checkSync(path);
     this.#held.vacate(path);
     const { directory, name } = parentOf(this.#live, path, "rm");
     const node = directory.children.get(name);
@@ -281,11 +283,12 @@ export class MemoryFileSystem implements FileSystem {
     const node = findNode(this.#live, path);
     if (node === undefined) return new DisposableStack();
     const isAtItsPath = () => findNode(this.#live, path) === node;
-    return this.#held.hold(path, { isAtItsPath, close() {} });
+    const seemsAtItsPath = async () => isAtItsPath();
+    return this.#held.hold(path, { isAtItsPath, seemsAtItsPath, close() {} });
   }
 
-  checkHeld(path: string): void {
-    this.#held.check(path);
+  async checkHeld(path: string): Promise<void> {
+    this.#held.checkSync(path);
   }
 
   /**

@@ -43,7 +43,7 @@ export interface DataDir extends DataDirPaths, AsyncDisposable {
    */
   lockLog(): Promise<void>;
   /** The error if the path of the directory, its WAL or its store now leads elsewhere. */
-  displaced(): StorageError | undefined;
+  displaced(): Promise<StorageError | undefined>;
   /** Unlocks the directory for other processes; idempotent. */
   release(): Promise<void>;
 }

@@ -34,51 +34,50 @@ const CHECK_MS = 500;
  */
 export class RemovalWatch {
   readonly #options: RemovalWatchOptions;
-  readonly #timers: readonly Timer[];
+  readonly #timer: Timer;
   /** At the last look. */
   #missed: string | undefined;
-  #isLooking = false;
+  #lookedMs: number;
+  #isChecking = false;
   #isStopped = false;
 
   constructor(options: RemovalWatchOptions) {
     this.#options = options;
-    this.#timers = [
-      options.clock.every(LOOK_MS, () => void this.#look()),
-      options.clock.every(CHECK_MS, () => this.#check()),
-    ];
+    this.#lookedMs = options.clock.nowMs();
+    this.#timer = options.clock.every(CHECK_MS, () => void this.#check());
   }
 
   stop(): void {
     this.#isStopped = true;
-    for (const timer of this.#timers) timer.clear();
+    this.#timer.clear();
   }
 
-  #check(): void {
-    const { fs, memberDirectory, walDirectory, engineDirectory } = this.#options;
-    const error = displacedOf(fs, [memberDirectory, walDirectory, engineDirectory()]);
-    if (error !== undefined) this.#fail(error);
-  }
-
-  #fail(error: StorageError): void {
-    this.stop();
-    this.#options.onFault(error);
-  }
-
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     // A disk that hangs gets one thread of the pool, and no more.
-    if (this.#isLooking) return;
-    this.#isLooking = true;
+    if (this.#isChecking) return;
+    this.#isChecking = true;
+    const { fs, memberDirectory, walDirectory, engineDirectory, onFault } = this.#options;
+    const held = [memberDirectory, walDirectory, engineDirectory()];
+    const error = (await displacedOf(fs, held)) ?? (await this.#look());
+    this.#isChecking = false;
+    if (error === undefined || this.#isStopped) return;
+    this.stop();
+    onFault(error);
+  }
+
+  async #look(): Promise<StorageError | undefined> {
+    const { clock, logger } = this.#options;
+    if (this.#isStopped || clock.nowMs() - this.#lookedMs < LOOK_MS) return undefined;
+    this.#lookedMs = clock.nowMs();
     const path = await this.#missing().catch((error: unknown) => {
       rethrowInvariant(error);
-      this.#options.logger.debug("failed to look at the data directory", { error: String(error) });
+      logger.debug("failed to look at the data directory", { error: String(error) });
       return undefined;
     });
-    this.#isLooking = false;
     // Only the second time: a snapshot may just have replaced it, or an engine be swapping it.
     const isGone = path !== undefined && path === this.#missed;
     this.#missed = path;
-    if (!isGone || this.#isStopped) return;
-    this.#fail(new StorageError("NOT_FOUND", movedText(path), { path }));
+    return isGone ? new StorageError("NOT_FOUND", movedText(path), { path }) : undefined;
   }
 
   async #missing(): Promise<string | undefined> {
@@ -92,13 +91,13 @@ export class RemovalWatch {
 }
 
 /** The error for the first of these directories that `fs` holds, but no longer finds at its path. */
-export function displacedOf(
+export async function displacedOf(
   fs: FileSystem,
   paths: readonly (string | undefined)[],
-): StorageError | undefined {
+): Promise<StorageError | undefined> {
   for (const path of paths) {
     try {
-      if (path !== undefined) fs.checkHeld(path);
+      if (path !== undefined) await fs.checkHeld(path);
     } catch (cause) {
       return new StorageError("NOT_FOUND", messageOf(cause), { path, cause });
     }

@@ -247,10 +247,11 @@ export class LeveldbBackend implements FastBackend {
   }
 
   #commit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    const earlier = this.#lifecycle.writesSettled();
     return this.#lifecycle.write(async () => {
       const { count, deletions, bytes: ownBytes } = totalsOf(ops);
       // An empty commit has nothing to write, but must not settle before earlier ones.
-      if (count === 0) return this.#lifecycle.writesSettled();
+      if (count === 0) return earlier;
       // Each stored key has a one-byte bucket prefix.
       const bytes = count + ownBytes;
       const written = this.#thread().commits.commit(ops);

@@ -228,8 +228,10 @@ export class LmdbBackend implements FastBackend {
   }
 
   #commit(ops: AnyOps, onCopied?: () => void): Promise<void> {
+    // A pause that begins later waits for this commit.
+    const pause = this.#pause;
     return this.#lifecycle.write(async () => {
-      if (this.#pause !== undefined) await this.#pause;
+      await pause;
       const { bytes } = totalsOf(ops);
       try {
         // The promise is wrapped, so that the next commit is sent without waiting for this one.
@@ -273,7 +275,7 @@ export class LmdbBackend implements FastBackend {
       const data = { file: this.#environment.file, isKnownForm: true, values: this.#values };
       this.#startedCommits ??= await awaitCommits(data, this.#warn);
       // A volume may have been mounted while the thread started.
-      checkDirectory(this.#directory);
+      await checkDirectory(this.#directory);
       this.#idleCommits.used();
       return use(this.#startedCommits);
     });

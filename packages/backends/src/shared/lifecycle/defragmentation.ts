@@ -1,6 +1,6 @@
 import { Pacer } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { checkDirectory } from "../../port/check-directory.ts";
+import { checkDirectorySync } from "../../port/check-directory.ts";
 import { BackendError, type OpenOptions } from "../../port/port.ts";
 import { warnOfUnusedSpace } from "../errors/unused-space.ts";
 
@@ -75,7 +75,7 @@ export class Defragmentation {
    * @throws BackendError "CLOSED" once the store is being closed; as `checkDirectory`
    */
   check(): void {
-    checkDirectory(this.#path);
+    checkDirectorySync(this.#path);
     if (!this.#isEnded) return;
     const text = "the store is closed, which ends its defragmentation; no data are lost";
     throw new BackendError("CLOSED", `${this.#path}: ${text}`);

@@ -1,6 +1,6 @@
 import { Semaphore } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { checkDirectory } from "../../port/check-directory.ts";
+import { checkDirectory, checkDirectorySync } from "../../port/check-directory.ts";
 import type { BackendError, View } from "../../port/port.ts";
 import { toBackendError } from "../errors/backend-errors.ts";
 import { VIEWS_MAX } from "../limits.ts";
@@ -58,8 +58,9 @@ export class Lifecycle {
   }
 
   /**
-   * Starts a commit or another write at once. Writes must settle in call order. An error fails the
-   * store, because the engine's in-memory state is then unknown.
+   * Starts a commit or another write, once its directory is checked. Writes start in call order, and
+   * must settle in it. An error fails the store, because the engine's in-memory state is then
+   * unknown.
    */
   write(work: () => Promise<void>): Promise<void> {
     const written = this.#write(work);
@@ -115,14 +116,14 @@ export class Lifecycle {
 
   async #checked<Result>(work: () => Promise<Result>): Promise<Result> {
     this.health.check();
-    checkDirectory(this.#path);
+    checkDirectorySync(this.#path);
     return work();
   }
 
   async #write(work: () => Promise<void>): Promise<void> {
     this.health.check();
     try {
-      checkDirectory(this.#path);
+      await checkDirectory(this.#path);
       await work();
     } catch (error) {
       const { toError = toBackendError } = this.#options;

@@ -1,11 +1,11 @@
 // The asynchronous functions of Node that a member waits for. They run in Node's thread pool, or in
 // Kvorum's own threads during `useIoThreads`. Arguments and errors are Node's either way.
-import type { MakeDirectoryOptions, RmOptions, Stats, StatsFs } from "node:fs";
+import type { BigIntStats, MakeDirectoryOptions, RmOptions, Stats, StatsFs } from "node:fs";
 import promises from "node:fs/promises";
 import { promisify } from "node:util";
 import type { BrotliOptions, ZlibOptions, ZstdOptions } from "node:zlib";
 import { asBuffer } from "../../bytes.ts";
-import { heldDirectories } from "../held-directories.ts";
+import { HeldDirectories } from "../../fs/held-directories.ts";
 import { loadFallocate } from "../native-calls.ts";
 import type { IoThreads } from "./io-threads.ts";
 import type { Call } from "./protocol.ts";
@@ -35,6 +35,12 @@ export interface FileHandle {
   close(): Promise<void>;
 }
 
+/** The directories that this thread holds. The calls below respect them. */
+export const heldDirectories = new HeldDirectories();
+
+/** What tells one file from all others. */
+export type Identity = Pick<BigIntStats, "dev" | "ino">;
+
 let threads: IoThreads | undefined;
 
 /** Only for `IoThreads`. */
@@ -52,7 +58,7 @@ export async function open(
   flags: string | number,
   mode?: number,
 ): Promise<FileHandle> {
-  heldDirectories.check(path);
+  await heldDirectories.check(path);
   const owner = threads;
   if (owner === undefined) return promises.open(path, flags, mode);
   return new ThreadFile(owner, await inThread("node:fs", "open", [path, flags, mode]));
@@ -60,6 +66,8 @@ export async function open(
 
 export const stat = (path: string): Promise<Stats> => fsCall("stat", path).then(asStats);
 export const lstat = (path: string): Promise<Stats> => fsCall("lstat", path).then(asStats);
+export const identityAt = (path: string): Promise<Identity> =>
+  fsCall("stat", path, { bigint: true });
 export const statfs = (path: string): Promise<StatsFs> => fsCall("statfs", path);
 export const readdir = (path: string): Promise<string[]> => fsCall("readdir", path);
 export const readFile = (path: string): Promise<Buffer> =>
@@ -76,12 +84,14 @@ export const realpath = (path: string): Promise<string> =>
   threads === undefined ? promises.realpath(path) : inThread("own", "realpath", [path]);
 
 export async function rm(path: string, options: RmOptions): Promise<void> {
+  await heldDirectories.check(path);
   heldDirectories.vacate(path);
   if (threads === undefined) return promises.rm(path, options);
   return inThread("own", "rm", [path, options]);
 }
 
 export async function rename(from: string, to: string): Promise<void> {
+  for (const path of [from, to]) await heldDirectories.check(path);
   for (const path of [from, to]) heldDirectories.vacate(path);
   return fsCall("rename", from, to);
 }
@@ -114,7 +124,7 @@ async function heldCall<Result>(
   name: string,
   ...args: unknown[]
 ): Promise<Result> {
-  for (const path of paths) heldDirectories.check(path);
+  for (const path of paths) await heldDirectories.check(path);
   return fsCall(name, ...args);
 }
 

@@ -30,7 +30,7 @@ export class EmptyDirectory {
   /** @throws StartAgain */
   async check(): Promise<void> {
     const files = await describe(this.#fs, this.#dataDir);
-    if (files === this.#files && this.#dataDir.displaced() === undefined) return;
+    if (files === this.#files && (await this.#dataDir.displaced()) === undefined) return;
     throw new StartAgain(`the files of ${this.#dataDir.path} have changed, and may be data`);
   }
 

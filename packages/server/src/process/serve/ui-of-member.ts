@@ -59,7 +59,7 @@ export function uiOfMember(options: UiOfMemberOptions): MemberUi {
 async function openHost(options: UiOfMemberOptions): Promise<UiHost> {
   const { UiHost, ConsoleFiles, MemberConnections } = await import("../../api/ui/index.ts");
   const { member, config, metricsText, logger } = options;
-  const files = new WatchedFiles(Object.values(filesOf(config.clientTls)));
+  const files = new WatchedFiles(Object.values(filesOf(config.clientTls)), config.clientTls);
   let others: MemberConnections | undefined;
   /** Opened anew when the certificates were replaced. */
   const connections = () => {

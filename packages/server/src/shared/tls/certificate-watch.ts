@@ -115,7 +115,7 @@ function fileSetsOf(config: CertificateWatchOptions["config"]): FileSet[] {
       cert,
       keyFile,
       ca,
-      watched: new WatchedFiles([cert[1], keyFile, ca[1]]),
+      watched: new WatchedFiles([cert[1], keyFile, ca[1]], { autoTls: cert[0] === "auto-tls" }),
       loaded: [],
     });
   if ([...listen.clientUrls, ...listen.clientHttpUrls, ...listen.metricsUrls].some(usesTls)) {

@@ -28,7 +28,7 @@ export function createDialTls(config: TlsConfig, logger: Logger): DialTls {
   const keyFile = config.clientKeyFile ?? config.keyFile;
   const { trustedCaFile } = config;
   const paths = [certFile, keyFile, trustedCaFile];
-  const files = new WatchedFiles(paths);
+  const files = new WatchedFiles(paths, config);
   const identity = new ClientIdentityCheck(config);
   const ciphers = opensslCiphers(config.cipherSuites);
   let trust: DirectTrust | undefined;

@@ -204,7 +204,7 @@ function followFiles(
   state: { readonly config: TlsConfig; readonly logger: Logger; readonly initial: Context },
 ): void {
   const { config, logger } = state;
-  const files = new WatchedFiles([config.certFile, config.keyFile, config.trustedCaFile]);
+  const files = new WatchedFiles([config.certFile, config.keyFile, config.trustedCaFile], config);
   let { trust } = state.initial;
   // Before the server's own listener, which takes the secure context for this connection.
   server.prependListener("connection", (plain: Socket) => {

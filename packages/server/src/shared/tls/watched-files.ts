@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { decodePem, messageOf, type PemContent } from "@kvorum/base";
 import { asTrustAnchors, DirectTrust } from "@kvorum/base/node";
+import type { TlsConfig } from "../config/config.ts";
 import type { Logger } from "../observe/logger.ts";
 
 /**
@@ -10,10 +11,14 @@ import type { Logger } from "../observe/logger.ts";
  */
 export class WatchedFiles {
   readonly #paths: readonly string[];
-  #signature = "";
+  #signature: string | undefined;
 
-  constructor(paths: readonly (string | undefined)[]) {
-    this.#paths = paths.filter((path) => path !== undefined);
+  /**
+   * @param tls generated files are not watched. Only a start changes them, and they lie on the data
+   *   disk, which may hang.
+   */
+  constructor(paths: readonly (string | undefined)[], tls?: Pick<TlsConfig, "autoTls">) {
+    this.#paths = tls?.autoTls ? [] : paths.filter((path) => path !== undefined);
   }
 
   /** Whether any of the files changed since the last call; true on the first. @throws ENOENT */
@@ -26,7 +31,7 @@ export class WatchedFiles {
 
   /** Makes the next `haveChanged` true, after the new contents proved unusable. */
   forget(): void {
-    this.#signature = "";
+    this.#signature = undefined;
   }
 }
 

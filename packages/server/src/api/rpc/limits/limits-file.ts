@@ -1,6 +1,7 @@
 import { messageOf } from "@kvorum/base";
+import { nodeFileSystem } from "@kvorum/base/node";
 import type { Logger } from "../../../shared/observe/logger.ts";
-import { readConfiguredFile, WatchedFiles } from "../../../shared/tls/watched-files.ts";
+import { readConfiguredFile } from "../../../shared/tls/watched-files.ts";
 import { type Limit, parseLimits, type Rules, SECTIONS } from "./parse-limits.ts";
 
 /** The file of --limits-file, which is read again when it has changed. */
@@ -11,39 +12,43 @@ export class LimitsFile {
   error: string | undefined;
   readonly #path: string;
   readonly #logger: Logger;
-  readonly #watched: WatchedFiles;
-  #isChangePending = false;
+  /** What the last check has read, and whether it has been parsed. */
+  #seen: { readonly bytes: Buffer; readonly isParsed: boolean } | undefined;
+  #isReading = false;
 
   /** @throws Error that names the file, the line and the remedy */
   constructor(path: string, logger: Logger) {
     this.#path = path;
     this.#logger = logger;
-    this.#watched = new WatchedFiles([path]);
-    this.#watched.haveChanged();
-    this.rules = this.#parse(readConfiguredFile(path));
+    this.#seen = { bytes: readConfiguredFile(path), isParsed: true };
+    this.rules = this.#parse(this.#seen.bytes);
   }
 
   /**
-   * Call it periodically. A change is read only when the next check finds the file unchanged, since
-   * a file that is being written may be valid with half of its limits.
+   * Call it periodically; it never rejects. A change counts only when the next check finds the file
+   * unchanged, since a file that is being written may be valid with half of its limits.
    */
-  check(): void {
-    let bytes: Buffer | undefined;
+  async check(): Promise<void> {
+    // A disk that hangs gets one thread of the pool, and no more.
+    if (this.#isReading) return;
+    this.#isReading = true;
+    const before = this.#seen;
+    this.#seen = undefined;
     try {
-      const wasPending = this.#isChangePending;
-      this.#isChangePending = this.#watched.haveChanged();
-      if (this.#isChangePending || !wasPending) return;
-      bytes = readConfiguredFile(this.#path);
+      const bytes = await nodeFileSystem.readFile(this.#path);
+      const isSteady = before?.bytes.equals(bytes) === true;
+      this.#seen = { bytes, isParsed: isSteady };
+      if (!isSteady || before.isParsed) return;
       const rules = this.#parse(bytes);
       keepCounts(this.rules, rules);
       this.rules = rules;
       this.error = undefined;
     } catch (cause) {
-      // A file that could not be read may become readable without a change.
-      if (bytes === undefined) this.#watched.forget();
       const error = messageOf(cause);
       if (error !== this.error) this.#logger.error(KEPT, { path: this.#path, error });
       this.error = error;
+    } finally {
+      this.#isReading = false;
     }
   }
 

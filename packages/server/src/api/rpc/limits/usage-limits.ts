@@ -43,7 +43,7 @@ export class UsageLimits {
     this.rates = new CallRates({ ...options, clients: this.clients });
     this.prefixes.follow();
     this.#timer = clock.every(limitBounds.checkIntervalMs, () => {
-      file.check();
+      void file.check();
       this.prefixes.check();
       this.clients.check();
     });

@@ -1,9 +1,7 @@
-import { type BigIntStats, closeSync, constants, fstatSync, openSync, statSync } from "node:fs";
-import { HeldDirectories, type PinnedDirectory } from "../fs/held-directories.ts";
+import { closeSync, constants, fstatSync, openSync, statSync } from "node:fs";
+import type { PinnedDirectory } from "../fs/held-directories.ts";
 import { systemCode } from "../system-code.ts";
-
-/** The directories that this thread holds. Every call in io/blocking-calls.ts respects them. */
-export const heldDirectories = new HeldDirectories();
+import { type Identity, identityAt } from "./io/blocking-calls.ts";
 
 export interface OpenDirectory extends PinnedDirectory {
   /**
@@ -25,17 +23,27 @@ export function pinDirectory(path: string): OpenDirectory {
     try {
       return isSame(statSync(candidate, { bigint: true }), fstatSync(descriptor, { bigint: true }));
     } catch (error) {
-      return ["ENOENT", "ENOTDIR"].includes(systemCode(error) ?? "") ? false : undefined;
+      return isAbsence(error) ? false : undefined;
     }
   };
+  const own = fstatSync(descriptor, { bigint: true });
   const lasting = `/proc/self/fd/${descriptor}`;
   return {
     isAtItsPath: () => isAt(path) ?? true,
+    seemsAtItsPath: () =>
+      identityAt(path).then(
+        (found) => isSame(found, own),
+        (error: unknown) => !isAbsence(error),
+      ),
     lastingPath: () => (isAt(`${lasting}/.`) ? lasting : undefined),
     close: () => closeSync(descriptor),
   };
 }
 
-function isSame(left: BigIntStats, right: BigIntStats): boolean {
+function isAbsence(error: unknown): boolean {
+  return ["ENOENT", "ENOTDIR"].includes(systemCode(error) ?? "");
+}
+
+function isSame(left: Identity, right: Identity): boolean {
   return left.dev === right.dev && left.ino === right.ino;
 }
