@@ -1,7 +1,6 @@
-import { etcdserverpb } from "@kvorum/api";
-import { latin1ToBytes, type MainRevision, type Timer } from "@kvorum/base";
+import { apiErrorText, etcdserverpb } from "@kvorum/api";
+import { bytesToLatin1, latin1ToBytes, type MainRevision, type Timer } from "@kvorum/base";
 import { CohortSet } from "./cohort-set.ts";
-import { readCreateRequest, type WatchedRange } from "./create-request.ts";
 import type { Batch } from "./delivery/batch.ts";
 import { DeliveryQueue } from "./delivery/delivery-queue.ts";
 import { recipientsOf, singleRecipient } from "./delivery/recipients.ts";
@@ -422,4 +421,42 @@ export class WatchStream implements HubStream {
 
 function watcherBytesOf(key: string | Uint8Array, end: string | Uint8Array | undefined): number {
   return watchLimits.watcherBytes + key.length + (end?.length ?? 0);
+}
+
+/** The keys of a watch, one character a byte. */
+interface WatchedRange {
+  readonly key: string;
+  /** undefined: the single key; "": every key from `key` on; else exclusive. */
+  readonly end: string | undefined;
+}
+
+/** Texts of etcd's server/storage/mvcc/watcher.go. */
+const EMPTY_RANGE = "mvcc: watcher range is empty";
+const DUPLICATE_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+
+/**
+ * Returns the range that a create request asks for, or the cancel_reason of its refusal. The checks
+ * run in etcd's order. An empty key stands for the smallest one, "\0".
+ */
+function readCreateRequest(
+  request: etcdserverpb.WatchCreateRequest,
+  context: {
+    /** Why the client may not watch this. */
+    readonly denied: string | undefined;
+    readonly isTaken: (id: bigint) => boolean;
+  },
+): WatchedRange | { readonly cancelReason: string } {
+  const key = request.key.length === 0 ? "\0" : bytesToLatin1(request.key);
+  const end = rangeEnd(request.rangeEnd);
+  if (request.startRevision < 0) return { cancelReason: apiErrorText("compacted") };
+  if (context.denied !== undefined) return { cancelReason: context.denied };
+  const isEmpty = end !== undefined && end !== "" && key >= end;
+  if (isEmpty) return { cancelReason: EMPTY_RANGE };
+  const isDuplicate = request.watchId !== 0n && context.isTaken(request.watchId);
+  return isDuplicate ? { cancelReason: DUPLICATE_ID } : { key, end };
+}
+
+function rangeEnd(bytes: Uint8Array): string | undefined {
+  if (bytes.length === 0) return undefined;
+  return bytes.length === 1 && bytes[0] === 0 ? "" : bytesToLatin1(bytes);
 }

@@ -11,6 +11,7 @@ import {
 } from "@kvorum/base";
 import { UsageTally } from "@kvorum/base/keyspace";
 import { type Method, Status, type UnaryCall } from "@kvorum/grpc";
+import type { KeyRange } from "@kvorum/mvcc";
 import { failWith } from "../../api/rpc/call/guard.ts";
 import type { Identities } from "../../api/rpc/call/identities.ts";
 import { unary } from "../../api/rpc/call/unary.ts";
@@ -22,9 +23,9 @@ import type { PeerCheck } from "../../replication/link/peer-check.ts";
 import { WorkQueue } from "../../shared/admission/work-queue.ts";
 import { refuse } from "../../state-machine/auth/auth-applier.ts";
 import { type AuthInfo, NOBODY } from "../../state-machine/auth/auth-info.ts";
+import type { AuthStore } from "../../state-machine/auth/auth-store.ts";
 import type { OpenedStore } from "../../state-machine/store/open-store.ts";
 import { diagnosticsLimits as limits } from "./limits.ts";
-import { readableRanges } from "./readable-ranges.ts";
 import type { RevisionTimes } from "./times/revision-times.ts";
 import type { Traffic } from "./traffic/traffic.ts";
 
@@ -268,4 +269,38 @@ export class DiagnosticsService {
 function inRange(name: string, value: number, max: number): number {
   if (value >= 0 && value <= max) return value;
   throw new ApiError(Status.INVALID_ARGUMENT, `${name} is ${value}, but must be from 0 to ${max}`);
+}
+
+/**
+ * The keys under a prefix that `who` may read, in order. `partial` depends only on permissions, so
+ * it doesn't tell whether other keys exist.
+ * @param prefix a latin1 string
+ * @throws ApiError if `who` may read none of them
+ */
+function readableRanges(
+  auth: AuthStore,
+  who: AuthInfo,
+  prefix: string,
+): { readonly ranges: readonly KeyRange[]; readonly partial: boolean } {
+  // No key is empty, and a permission for all keys begins at "\0".
+  const start = prefix || "\0";
+  const rangeEnd = prefixEnd(latin1ToBytes(prefix));
+  const end = bytesToLatin1(rangeEnd) === "\0" ? undefined : bytesToLatin1(rangeEnd);
+  const refusal = auth.accessRefusal(who, "read", { key: latin1ToBytes(start), rangeEnd });
+  if (refusal !== "permissionDenied") {
+    refuse(refusal);
+    return { ranges: [{ start, end }], partial: false };
+  }
+  const ranges = auth
+    .grantedIntervals(who, "read")
+    .map((granted) => {
+      const from = bytesToLatin1(granted.start);
+      const to = granted.end && bytesToLatin1(granted.end);
+      const isShorter = to !== undefined && (end === undefined || to < end);
+      // biome-ignore lint/complexity/useMathMinMax: these are strings
+      return { start: from > start ? from : start, end: isShorter ? to : end };
+    })
+    .filter((range) => range.end === undefined || range.start < range.end);
+  if (ranges.length === 0) throw apiError("permissionDenied");
+  return { ranges, partial: true };
 }

@@ -12,7 +12,6 @@ import {
 } from "../config/feature-gates.ts";
 import { type CertificateFacts, certificateFamilies } from "./certificate-metrics.ts";
 import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.ts";
-import { engineFamilies } from "./engine-metrics.ts";
 import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.ts";
 import {
   createLabelledFamilies,
@@ -216,4 +215,28 @@ function scrapesFamily(scrapes: () => number): MetricFamily {
     type: "counter",
     samples: () => [{ labels: { code: "200" }, value: scrapes() }],
   };
+}
+
+/** Each engine has counters of its own, so their names are a label and not part of the metric's. */
+function engineFamilies(counters: () => EngineCounters | undefined): MetricFamily[] {
+  const samples = (type: "counter" | "gauge") => () =>
+    Object.entries(counters() ?? {})
+      .filter(([name]) => name.endsWith("_total") === (type === "counter"))
+      // One value that is no number would make Prometheus reject the whole page.
+      .filter(([, value]) => Number.isFinite(value))
+      .map(([name, value]) => ({ labels: { name }, value }));
+  return [
+    {
+      name: "kvorum_engine_activity_total",
+      help: "The storage engine's own running totals since its store was opened, such as cache hits.",
+      type: "counter",
+      samples: samples("counter"),
+    },
+    {
+      name: "kvorum_engine_state",
+      help: "The storage engine's own figures of its state, such as free pages or files in a level.",
+      type: "gauge",
+      samples: samples("gauge"),
+    },
+  ];
 }
