@@ -25,6 +25,7 @@ export { withManualPaths } from "./node/manual-paths.ts";
 export { memoryLimitBytes } from "./node/memory-limit.ts";
 export { linuxFunction, loadNativeLibrary, type NativeFunction } from "./node/native-calls.ts";
 export { pinDirectory } from "./node/pin-directory.ts";
+export { readProc } from "./node/read-proc.ts";
 export { ignoreDebugSignal, ignoreSignalEcho, SIGNAL_ECHO_MS } from "./node/signals.ts";
 export { mapStacks, reportCrashesWithSourceLines, withSourceLines } from "./node/source-lines.ts";
 export { type Build, buildName, thisBuild } from "./node/this-build.ts";

@@ -1,5 +1,6 @@
-import { lstatSync, readdirSync, readFileSync } from "node:fs";
+import { lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { readProc } from "@kvorum/base/node";
 import type { ThreadTime } from "../../load/load-result.ts";
 
 /** What a process has used so far; undefined where the system does not tell (only Linux does). */
@@ -25,11 +26,11 @@ interface RunCost {
 export const TICKS_PER_SECOND = 100;
 
 export function processUsage(pid: number): ProcessUsage {
-  const io = readProc(pid, "io");
+  const io = readProc(`/proc/${pid}/io`);
   return {
-    cpuSeconds: cpuSeconds(readProc(pid, "stat")),
-    rssBytes: kilobytes(readProc(pid, "status"), "VmRSS"),
-    rssPeakBytes: kilobytes(readProc(pid, "status"), "VmHWM"),
+    cpuSeconds: cpuSeconds(readProc(`/proc/${pid}/stat`)),
+    rssBytes: kilobytes(readProc(`/proc/${pid}/status`), "VmRSS"),
+    rssPeakBytes: kilobytes(readProc(`/proc/${pid}/status`), "VmHWM"),
     dirtiedBytes: counter(io, "write_bytes"),
     outputBytes: counter(io, "wchar"),
   };
@@ -54,7 +55,7 @@ export function usedBetween(before: ProcessUsage, after: ProcessUsage): RunCost 
  * Documentation/scheduler/sched-stats.rst.
  */
 export function threadTime(pid: number | "thread-self" = "thread-self"): ThreadTime {
-  const [runningNs, starvedNs] = readProc(pid, "schedstat").split(" ").map(number);
+  const [runningNs, starvedNs] = readProc(`/proc/${pid}/schedstat`).split(" ").map(number);
   return {
     runningSeconds: (runningNs ?? Number.NaN) / 1e9,
     starvedSeconds: (starvedNs ?? Number.NaN) / 1e9,
@@ -70,7 +71,7 @@ export function timeBetween(before: ThreadTime, after: ThreadTime): ThreadTime {
 
 /** Resident memory that is no page of a file; undefined once the process has ended. */
 export function anonymousBytes(pid: number): number | undefined {
-  return kilobytes(readProc(pid, "status"), "RssAnon");
+  return kilobytes(readProc(`/proc/${pid}/status`), "RssAnon");
 }
 
 /**
@@ -88,8 +89,8 @@ export function hasRunningThread(pid: number): boolean {
   return threads.some(
     (id) =>
       // The state follows the name, which is in brackets: proc_pid_stat(5).
-      /\) [RSD] [^)]*$/.test(readProc(pid, `task/${id}/stat`)) &&
-      readProc(pid, `task/${id}/wchan`) !== "kernel_clone",
+      /\) [RSD] [^)]*$/.test(readProc(`/proc/${pid}/task/${id}/stat`)) &&
+      readProc(`/proc/${pid}/task/${id}/wchan`) !== "kernel_clone",
   );
 }
 
@@ -136,14 +137,6 @@ function noteFiles(
       // A running server deletes files; what is gone occupies nothing.
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
-  }
-}
-
-function readProc(pid: number | "thread-self", name: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${name}`, "utf8");
-  } catch {
-    return "";
   }
 }
 

@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { posix } from "node:path";
+import { readProc } from "./read-proc.ts";
 
 /** Where systemd and the container runtimes mount the cgroups. */
 const ROOT = "/sys/fs/cgroup";
@@ -20,7 +20,7 @@ export interface Cgroup {
  * A container may see its own cgroup at the root while `/proc` names the host's path. The others
  * have no files then. Source: cgroups(7), and Linux's cgroup-v2.rst.
  */
-export function cgroupsOf(controller: "cpu" | "memory", read: ReadText = readText): Cgroup[] {
+export function cgroupsOf(controller: "cpu" | "memory", read: ReadText = readProc): Cgroup[] {
   const lines = read("/proc/self/cgroup");
   const inVersion1 = new RegExp(`^\\d+:(?:\\w+,)*${controller}(?:,\\w+)*:(/.*)$`, "m").exec(lines);
   const own = (inVersion1 ?? /^0::(\/.*)$/m.exec(lines))?.[1];
@@ -32,14 +32,5 @@ export function cgroupsOf(controller: "cpu" | "memory", read: ReadText = readTex
     const directory = posix.join(mount, path);
     cgroups.push({ version, read: (name) => read(posix.join(directory, name)) });
     if (path === "/") return cgroups;
-  }
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    // Other systems lack these files, as do cgroups without the controller: no limit is known.
-    return "";
   }
 }

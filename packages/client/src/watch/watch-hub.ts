@@ -1,5 +1,5 @@
 import { apiError, apiErrorName, apiErrorText, etcdserverpb } from "@kvorum/api";
-import { Fifo, type Timer } from "@kvorum/base";
+import { Fifo, SeenHistory, type Timer } from "@kvorum/base";
 import { Status } from "@kvorum/grpc/wire";
 import { ClientError, closedError, statusError } from "../client-error.ts";
 import { limits } from "../limits.ts";
@@ -7,8 +7,9 @@ import { received, type WatchResponse } from "../responses.ts";
 import { ReconnectingStream } from "../retry/reconnecting-stream.ts";
 import { method, whyUnsendable } from "../transport/method.ts";
 import type { Transport } from "../transport/transport.ts";
-import { SeenHistory } from "./seen-history.ts";
 import { Watcher, type WatcherHost, type WatcherOptions } from "./watcher.ts";
+
+const HISTORY_HEADER = "kvorum-history";
 
 const { WatchDefinition } = etcdserverpb;
 const WATCH = method(WatchDefinition, WatchDefinition.methods.watch);
@@ -76,8 +77,9 @@ export class WatchHub implements WatcherHost {
     this.#owner = owner;
     this.#stream = new ReconnectingStream(transport, WATCH, {
       reopenWaitMsMax: limits.reopenWaitMsMax,
-      metadata: () => this.#history.metadata,
-      receivedMetadata: (metadata) => this.#history.noteStream(metadata),
+      metadata: () => ({ [HISTORY_HEADER]: this.#history.text }),
+      receivedMetadata: (metadata) =>
+        this.#history.noteStream(metadata[HISTORY_HEADER]?.toString()),
       opened: () => {
         this.#askForProgressAfter(limits.firstProgressMs);
         this.#startIdle();
@@ -142,7 +144,7 @@ export class WatchHub implements WatcherHost {
     this.#progressTimer?.clear();
     this.#progressTimer = this.#transport.clock.every(waitMs, () => {
       if (this.#progressRequest === "served") this.#progressRequest = "none";
-      if (this.#history.isOfKvorum) this.#stream.write(PROGRESS_REQUEST);
+      if (this.#history.isFromKvorum) this.#stream.write(PROGRESS_REQUEST);
       this.#askForProgressAfter(Math.min(2 * waitMs, limits.progressMsMax));
     });
   }
@@ -186,7 +188,7 @@ export class WatchHub implements WatcherHost {
 
   #forgetStream(): void {
     this.#progressTimer?.clear();
-    this.#history.noteStream({});
+    this.#history.noteStream();
     for (const { watcher } of this.#pending.takeAll()) {
       if (!watcher.isEnded) this.#idle.add(watcher);
     }

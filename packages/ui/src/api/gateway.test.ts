@@ -1,9 +1,8 @@
-import { SimulatedClock } from "@kvorum/base";
+import { SeenHistory, SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { failureText } from "./advice.ts";
 import { callErrorOf } from "./call-error.ts";
 import { Gateway, TIMEOUT_MS } from "./gateway.ts";
-import { SeenHistory } from "./seen-history.ts";
 import { Session } from "./session.ts";
 import { UserActivity } from "./user-activity.ts";
 

@@ -1,10 +1,10 @@
-import type { Clock } from "@kvorum/base";
+import type { Clock, SeenHistory } from "@kvorum/base";
 import { signal } from "@preact/signals";
 import type { SummaryResponse } from "../host-api.ts";
 import { CallError, Code, callErrorOf } from "./call-error.ts";
 import { readJsonLines } from "./json-lines.ts";
 import type { RangeResponse, TxnResponse, WatchCreateRequest, WatchResponse } from "./messages.ts";
-import { HISTORY_CHANGED, HISTORY_HEADER, type SeenHistory } from "./seen-history.ts";
+import { HISTORY_CHANGED, HISTORY_HEADER } from "./seen-history.ts";
 import type { Session } from "./session.ts";
 import type { UserActivity } from "./user-activity.ts";
 
@@ -71,7 +71,7 @@ export class Gateway {
   ): AsyncGenerator<T, void, undefined> {
     const address = addressOf(path, options);
     const response = await this.#fetch(address, { ...options, request }, async (begun) => begun);
-    options.history?.noteStream(response.headers);
+    options.history?.noteStream(response.headers.get(HISTORY_HEADER) ?? "");
     for await (const line of linesOf(response, options.signal)) {
       const { result, error } = line as { result?: T; error?: Refusal };
       if (error !== undefined) throw errorOf(error);
@@ -144,7 +144,10 @@ export class Gateway {
         throw new CallError(Code.failedPrecondition, `${HISTORY_CHANGED}: ${text}`);
       }
     }
-    history.noteHeader(header);
+    history.noteHeader({
+      raftTerm: Number(header?.raft_term ?? 0),
+      revision: Number(header?.revision ?? 0),
+    });
   }
 
   /** @returns a revision at which the user could read the range. @throws CallError otherwise */

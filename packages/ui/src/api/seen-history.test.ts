@@ -1,7 +1,7 @@
-import { SimulatedClock } from "@kvorum/base";
+import { SeenHistory, SimulatedClock } from "@kvorum/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { Gateway } from "./gateway.ts";
-import { HISTORY_HEADER, isHistoryChanged, SeenHistory } from "./seen-history.ts";
+import { HISTORY_HEADER, isHistoryChanged } from "./seen-history.ts";
 import { Session } from "./session.ts";
 import { UserActivity } from "./user-activity.ts";
 

@@ -1,9 +1,8 @@
-import type { Clock } from "@kvorum/base";
+import { type Clock, SeenHistory } from "@kvorum/base";
 import { AT_LIMIT } from "../api/advice.ts";
 import { type Bytes, bytesToBase64 } from "../api/bytes.ts";
 import { type CallError, Code, callErrorOf } from "../api/call-error.ts";
 import type { WatchCreateRequest, WatchResponse } from "../api/messages.ts";
-import { SeenHistory } from "../api/seen-history.ts";
 import { type KeyRange, type KeyValue, keyValueOf } from "../api/store.ts";
 
 export interface ChangeLine {

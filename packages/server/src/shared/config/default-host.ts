@@ -1,5 +1,5 @@
-import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import { readProc } from "@kvorum/base/node";
 
 /**
  * The address at which a listener on 0.0.0.0 is reached: that of the interface with the default
@@ -7,13 +7,7 @@ import { networkInterfaces } from "node:os";
  * route. It is an input of `parseConfig`, which itself reads nothing.
  */
 export function detectDefaultHost(): string | undefined {
-  let table: string;
-  try {
-    table = readFileSync("/proc/net/route", "latin1");
-  } catch {
-    return undefined;
-  }
-  const name = defaultInterface(table);
+  const name = defaultInterface(readProc("/proc/net/route"));
   return name === undefined ? undefined : addressOfInterface(name);
 }
 

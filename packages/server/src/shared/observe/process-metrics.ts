@@ -1,5 +1,6 @@
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
+import { readProc } from "@kvorum/base/node";
 import type { MetricFamily, MetricType } from "./metric-family.ts";
 
 /**
@@ -35,7 +36,7 @@ export function processFamilies(startSeconds: number): readonly MetricFamily[] {
 
 /** Soft limit of open files, or undefined where /proc does not tell. */
 export function openFilesLimit(): number | undefined {
-  const found = /^Max open files\s+(\d+)/m.exec(readProc("/proc/self/limits") ?? "");
+  const found = /^Max open files\s+(\d+)/m.exec(readProc("/proc/self/limits"));
   return found ? Number(found[1]) : undefined;
 }
 
@@ -57,16 +58,8 @@ function openFiles(): number | undefined {
 }
 
 function virtualBytes(): number | undefined {
-  const kib = /^VmSize:\s+(\d+) kB/m.exec(readProc("/proc/self/status") ?? "")?.[1];
+  const kib = /^VmSize:\s+(\d+) kB/m.exec(readProc("/proc/self/status"))?.[1];
   return kib === undefined ? undefined : Number(kib) * 1024;
-}
-
-function readProc(path: string): string | undefined {
-  try {
-    return readFileSync(path, "utf8");
-  } catch {
-    return undefined;
-  }
 }
 
 function cpuSeconds(): number {
