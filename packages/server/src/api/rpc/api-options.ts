@@ -1,7 +1,7 @@
 import type { TransportLimits } from "@kvorum/grpc";
 import type { ReplicationOptions } from "../../replication/replication-options.ts";
 import type { ClientMemory } from "../../shared/admission/client-memory.ts";
-import type { UsageLimitsOptions } from "./limits/usage-limits.ts";
+import type { UsageLimitsOptions } from "./usage-limits/usage-limits.ts";
 
 /** What a member admits with its memory. None of it concerns entries, which must always apply. */
 export interface MemoryLimits {

@@ -32,12 +32,12 @@ import { LockService } from "./concurrency/lock.ts";
 import { healthMethods } from "./health.ts";
 import { KvService, type KvServiceOptions } from "./kv/kv.ts";
 import { LeaseService } from "./lease/lease.ts";
-import { LimitedProposer } from "./limits/limited-proposer.ts";
-import { UsageLimits } from "./limits/usage-limits.ts";
 import { MaintenanceService, type StatusFacts } from "./maintenance.ts";
 import { Responder } from "./response/responder.ts";
 import type { SnapshotSource } from "./snapshot.ts";
 import { SnapshotSlots } from "./snapshot-slots.ts";
+import { LimitedProposer } from "./usage-limits/limited-proposer.ts";
+import { UsageLimits } from "./usage-limits/usage-limits.ts";
 import { WatchService } from "./watch/watch.ts";
 import type { WatchHistory } from "./watch/watch-history.ts";
 

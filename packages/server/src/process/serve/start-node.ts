@@ -3,7 +3,7 @@ import { etcdserverpb, healthpb, kvorumpb, v3electionpb, v3lockpb } from "@kvoru
 import { lockDirectory, nativeError, reserveSpace } from "@kvorum/backends";
 import { hexId, messageOf } from "@kvorum/base";
 import { loadNativeLibrary, nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import { LimitsFile } from "../../api/rpc/limits/limits-file.ts";
+import { LimitsFile } from "../../api/rpc/usage-limits/limits-file.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import { repeatStart } from "../../boot/repeat-start.ts";
 import { openRequestOutputs } from "../../operations/diagnostics/open-outputs.ts";

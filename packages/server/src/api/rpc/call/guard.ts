@@ -9,8 +9,8 @@ import {
   type StreamCall,
   type UnaryCall,
 } from "@kvorum/grpc";
-import type { CallRates } from "../limits/call-rates.ts";
 import { failRead, failUndecodable } from "../response/responder.ts";
+import type { CallRates } from "../usage-limits/call-rates.ts";
 import { type CallHook, recordOf } from "./call-hook.ts";
 import type { CallLimits, MethodLimits } from "./call-limits.ts";
 import type { CallMetrics, MethodObserver } from "./call-metrics.ts";
