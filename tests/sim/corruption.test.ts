@@ -20,7 +20,7 @@ class Host extends SimulatedMember {
   constructor(options: Partial<MemberOptions> = {}) {
     const log: string[] = [];
     const logger = recordingLogger((_, message) => log.push(message));
-    const indexCheckpoints = { sinceBytesMin: 1, lookIntervalMs: 1_000 };
+    const indexCheckpoints = { sinceBytesMin: 1, checkIntervalMs: 1_000 };
     super(createPrng(1), { logger, indexCheckpoints, exitsForRepair: true, ...options });
     this.log = log;
   }

@@ -84,7 +84,7 @@ async function start(machine: Machine) {
   let position = readPosition(backend.get.bind(backend));
   const log = { history: { index: 0, origin: undefined, epochs: [] } };
   const history = historyOf({ clock }, { backend, position, log });
-  const indexCheckpoints = { sinceBytesMin: 1, lookIntervalMs: 3 };
+  const indexCheckpoints = { sinceBytesMin: 1, checkIntervalMs: 3 };
   const options = { ...base.options, fs: machine.fs, indexCheckpoints };
   const opened = await openStore({
     ...base,

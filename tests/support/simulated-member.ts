@@ -245,7 +245,7 @@ export class SimulatedMember {
       valueCacheBytes: 10_000,
       compactionBatchKeys: 10,
       compactionSleepMs: 1,
-      indexCheckpoints: { sinceBytesMin: 1, lookIntervalMs: 2 },
+      indexCheckpoints: { sinceBytesMin: 1, checkIntervalMs: 2 },
       watchProgressIntervalMs: 600_000,
       slowApplyMs: 100,
       slowRequestMs: 300,

@@ -63,7 +63,7 @@ const SMALLEST = new Map([
     {
       sinceBytesMin: 10_000,
       stopSinceBytesMin: 100,
-      lookIntervalMs: 5,
+      checkIntervalMs: 5,
       notesBytesMin: 100,
       deltaSinceBytesMin: 1_000,
       deltaRecordBytesMin: 1,
@@ -146,7 +146,7 @@ const SMALLEST = new Map([
 ]);
 
 /** Without these there is no checkpoint, whatever the others are. */
-const ALWAYS = new Set(["sinceBytesMin", "lookIntervalMs"]);
+const ALWAYS = new Set(["sinceBytesMin", "checkIntervalMs"]);
 const KEPT_ONE_IN = 4;
 const FACTORS = [1, 1, 2, 3, 7, 20];
 

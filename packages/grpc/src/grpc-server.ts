@@ -86,7 +86,7 @@ export class GrpcServer {
         isFull: () => queued.bytes > limits.unreadBytesMax,
         responses: () => [...this.#connections].flatMap(({ streams }) => [...streams.values()]),
         onChecked: () => {
-          for (const { sendBudget } of this.#connections) sendBudget.look(0);
+          for (const { sendBudget } of this.#connections) sendBudget.check(0);
         },
       }),
       keepalive: { ...DEFAULT_KEEPALIVE, ...options.keepalive },

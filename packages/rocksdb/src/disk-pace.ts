@@ -31,7 +31,7 @@ export class DiskPace {
   readonly #changed = new Set<string>();
   /** Infinite for files that existed at startup, until they change. */
   readonly #syncedBytes = new Map<string, number>();
-  #looking: Promise<void> | undefined;
+  #checking: Promise<void> | undefined;
 
   /** If the directory can't be watched, it emits a process warning and does no pacing. */
   constructor(directory: string) {
@@ -48,7 +48,7 @@ export class DiskPace {
   async close(): Promise<void> {
     this.#watcher?.close();
     this.#changed.clear();
-    await this.#looking;
+    await this.#checking;
     await this.#held.close();
   }
 
@@ -68,24 +68,24 @@ export class DiskPace {
 
   #notice(name: string): void {
     this.#changed.add(name);
-    this.#looking ??= this.#lookAtChanged();
+    this.#checking ??= this.#checkChanged();
   }
 
   /** One at a time; a name that is added again meanwhile comes after the others. */
-  async #lookAtChanged(): Promise<void> {
+  async #checkChanged(): Promise<void> {
     for (const name of this.#changed) {
       this.#changed.delete(name);
       try {
-        await this.#lookAt(name);
+        await this.#check(name);
       } catch {
         // RocksDB has removed the file. Any other error is RocksDB's to tell, when it syncs the
         // file.
       }
     }
-    this.#looking = undefined;
+    this.#checking = undefined;
   }
 
-  async #lookAt(name: string): Promise<void> {
+  async #check(name: string): Promise<void> {
     const path = join(this.#directory, name);
     const { size } = await stat(path);
     if (size >= HELD_BYTES_MIN) await this.#held.hold(path);

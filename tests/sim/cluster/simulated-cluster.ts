@@ -70,7 +70,7 @@ export class SimulatedCluster {
       snapshotCatchUpEntries: world.pick([1, 10])!,
       walSegmentBytes: world.pick([4_096, 16_384])!,
       commitIntervalMs: world.pick([20, 100, 1_000])!,
-      indexCheckpoints: { sinceBytesMin: 1, lookIntervalMs: 2_000 },
+      indexCheckpoints: { sinceBytesMin: 1, checkIntervalMs: 2_000 },
       autoRepair: true,
       exitsForRepair: true,
       scrubIntervalMs: 10_000,

@@ -14,7 +14,7 @@ export class MemoryWatch {
   #isOver = false;
 
   constructor() {
-    this.#look();
+    this.#poll();
   }
 
   /** Adds a process, from its very start on; one that has ended is left out by itself. */
@@ -34,10 +34,10 @@ export class MemoryWatch {
     this.#isOver = true;
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#isOver) return;
     this.#sample();
-    nodeClock.after(INTERVAL_MS, () => this.#look());
+    nodeClock.after(INTERVAL_MS, () => this.#poll());
   }
 
   #sample(): void {

@@ -16,19 +16,19 @@ const TICK_MS = 100;
  * samples, it drops every other one and looks half as often.
  */
 export class Sampler<Value> {
-  readonly #look: () => Value | Promise<Value>;
+  readonly #measure: () => Value | Promise<Value>;
   readonly #meter: Pick<TurnMeter, "elapsedMs" | "isPaused">;
   readonly #startMs: number;
   readonly #timer = nodeClock.every(TICK_MS, () => void this.#tick());
   #samples: Sample<Value>[];
   #intervalMs: number;
-  #isLooking = false;
+  #isMeasuring = false;
 
   constructor(
-    look: () => Value | Promise<Value>,
+    measure: () => Value | Promise<Value>,
     options: { intervalMs: number; meter: Pick<TurnMeter, "elapsedMs" | "isPaused">; first: Value },
   ) {
-    this.#look = look;
+    this.#measure = measure;
     this.#meter = options.meter;
     this.#startMs = options.meter.elapsedMs;
     this.#samples = [{ atMs: 0, value: options.first }];
@@ -44,10 +44,11 @@ export class Sampler<Value> {
 
   async #tick(): Promise<void> {
     const sinceMs = this.#meter.elapsedMs - this.#startMs - this.#samples.at(-1)!.atMs;
-    if (this.#isLooking || this.#meter.isPaused || sinceMs < this.#intervalMs - TICK_MS / 2) return;
-    this.#isLooking = true;
-    this.#note(await this.#look());
-    this.#isLooking = false;
+    if (this.#isMeasuring || this.#meter.isPaused || sinceMs < this.#intervalMs - TICK_MS / 2)
+      return;
+    this.#isMeasuring = true;
+    this.#note(await this.#measure());
+    this.#isMeasuring = false;
   }
 
   #note(value: Value): void {

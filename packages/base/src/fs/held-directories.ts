@@ -42,8 +42,8 @@ export class HeldDirectories {
    */
   async check(path: string): Promise<void> {
     for (const hold of this.#around(path)) {
-      const look = () => hold.pinned.seemsAtItsPath();
-      hold.lastCheck = hold.lastCheck?.then(look) ?? look();
+      const compare = () => hold.pinned.seemsAtItsPath();
+      hold.lastCheck = hold.lastCheck?.then(compare) ?? compare();
       // The disk has just responded, and the hold may have ended meanwhile.
       if (!(await hold.lastCheck)) this.checkSync(path);
     }

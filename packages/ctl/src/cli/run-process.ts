@@ -42,9 +42,9 @@ function withoutLogin(words: readonly string[]): string[] {
  * the lookup of a name, and would wait for a name server that never responds.
  */
 export function exitWhenWritten(): void {
-  nodeClock.every(EXIT_LOOK_MS, () => {
+  nodeClock.every(EXIT_POLL_MS, () => {
     if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
   });
 }
 
-const EXIT_LOOK_MS = 200;
+const EXIT_POLL_MS = 200;

@@ -148,7 +148,7 @@ export class Connection implements Reader {
     // Resume these first, or queued responses that keep blocking the socket would starve them.
     if (mayPump && sender.queuedBytes > 0) sender.resumeWaiting();
     const bytes = mayPump ? sender.pump() : 0;
-    this.sendBudget.look(bytes);
+    this.sendBudget.check(bytes);
     if (sender.queuedBytes > 0) this.pings.release();
     const socket = this.#socket;
     sender.output.flushTo(socket);

@@ -31,7 +31,7 @@ export class StreamWindows {
   readonly #shortBytesMax: number;
   /** A stream that has received more has used up its first window. */
   #usableBytes: number;
-  #isLookDue = false;
+  #isCheckDue = false;
   /** Most connections never need one. */
   #uploadQueue: UploadQueue | undefined;
 
@@ -94,8 +94,8 @@ export class StreamWindows {
     writeSettings(sender.output, [[Setting.INITIAL_WINDOW_SIZE, firstBytes]]);
     this.#host.wake();
     this.#usableBytes = Math.min(this.#shortBytesMax, firstBytes - SLACK_BYTES);
-    if (this.#isLookDue || this.#usableBytes === this.#shortBytesMax) return;
-    this.#isLookDue = true;
+    if (this.#isCheckDue || this.#usableBytes === this.#shortBytesMax) return;
+    this.#isCheckDue = true;
     // Later, since the stream that caused this is not marked as an upload yet.
     context.clock.soon(() => this.#openUsedUp());
   }
@@ -105,7 +105,7 @@ export class StreamWindows {
    * window and would be stuck.
    */
   #openUsedUp(): void {
-    this.#isLookDue = false;
+    this.#isCheckDue = false;
     for (const stream of this.#host.streams.values()) {
       if (stream.upload === undefined && !stream.remoteDone && !stream.paused)
         this.giveBack(stream);

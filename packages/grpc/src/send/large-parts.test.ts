@@ -38,13 +38,13 @@ test("parts are made in order, each when the one before it has nearly left", () 
   check(50);
   expect(made).toEqual([0]);
   streams[0]!.queuedBytes = 1_000;
-  parts.look(true);
+  parts.check(true);
   // Its stream goes on with short portions, and others ask out of turn.
   streams[0]!.queuedBytes = PART;
   for (const i of [3, 2, 1]) ask(i);
   expect([made, queued.bytes]).toEqual([[0, 1], SPENT]);
   streams[1]!.queuedBytes = 100_000;
-  parts.look(true);
+  parts.check(true);
   ask(2);
   expect(made).toEqual([0, 1, 2]);
 });
@@ -78,7 +78,7 @@ test("a call that failed while it waited passes its slot on", () => {
 test("the last call frees its budget if it fails before it asks again", () => {
   const { parts, streams, queued, clock } = lineOf(2);
   parts.remove(streams[0]!);
-  parts.look(false);
+  parts.check(false);
   streams[1]!.ended = true;
   clock.advance(portions.stalledMs);
   expect(queued.bytes).toBe(SPENT);

@@ -62,7 +62,7 @@ export class LargeParts {
   }
 
   /** The queues may have shrunk. @param hasSent whether bytes went to the client */
-  look(hasSent: boolean): void {
+  check(hasSent: boolean): void {
     if (hasSent) this.#forgetSent();
     for (const [stream, bytes] of this.#waiting) {
       if (!this.#hasBudget()) return;
@@ -77,7 +77,7 @@ export class LargeParts {
     this.#timer = undefined;
   }
 
-  /** Releases the stream's slot; `look` passes it on. */
+  /** Releases the stream's slot; `check` passes it on. */
   remove(stream: PartMaker): void {
     this.#reserve(-(this.#invited.get(stream) ?? 0));
     this.#waiting.delete(stream);
@@ -123,6 +123,6 @@ export class LargeParts {
         this.#extraBytes += stream.queuedBytes;
       } else this.#sending.set(stream, stream.queuedBytes);
     }
-    this.look(false);
+    this.check(false);
   };
 }

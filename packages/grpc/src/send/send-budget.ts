@@ -80,7 +80,7 @@ export class SendBudget implements SendBufferState {
   /** The stream is closed, and its queue dropped. */
   onClosed(stream: PartMaker): void {
     this.#large?.remove(stream);
-    this.look(0);
+    this.check(0);
   }
 
   whenFree(callback: () => void): void {
@@ -88,9 +88,9 @@ export class SendBudget implements SendBufferState {
   }
 
   /** The queues may have shrunk. @param sentBytes queued bytes that went to the client */
-  look(sentBytes: number): void {
+  check(sentBytes: number): void {
     if (sentBytes > 0) this.#hasSent = true;
-    this.#large?.look(sentBytes > 0);
+    this.#large?.check(sentBytes > 0);
     if ((this.#waiting.length === 0 && this.#timer === undefined) || this.isShort) return;
     this.#timer?.clear();
     this.#timer = undefined;

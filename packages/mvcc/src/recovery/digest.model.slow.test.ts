@@ -303,7 +303,7 @@ class Run {
       path: PATH,
       onCorruption: alarm,
       sinceBytesMin: this.#random.pick([1, 1_500]),
-      lookIntervalMs: 3,
+      checkIntervalMs: 3,
       deltaSinceBytesMin: 1,
       deltaRecordBytesMin: this.#random.pick([0, 1_000]),
     };

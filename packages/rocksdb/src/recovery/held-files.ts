@@ -4,7 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { reclaimFile } from "@kvorum/backends/define";
 
 /** Between two looks at which of the files were removed. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** Reclaiming is urgent once this much more was removed since it began: one of the largest files. */
 export const BEHIND_BYTES = 256 * 1024 * 1024;
@@ -30,7 +30,7 @@ interface Removed {
 export class HeldFiles {
   readonly #handles = new Map<string, FileHandle>();
   readonly #closed = new AbortController();
-  #looking: Promise<void> | undefined;
+  #polling: Promise<void> | undefined;
 
   /** One call at a time, and none after `close`. @throws the system's errors, ENOENT among them */
   async hold(path: string): Promise<void> {
@@ -38,22 +38,22 @@ export class HeldFiles {
     // Some file systems of FUSE count no names: a live file would be taken for removed.
     if ((await stat(path)).nlink === 0) return;
     this.#handles.set(path, await open(path, "r+"));
-    this.#looking ??= this.#lookWhileAny();
+    this.#polling ??= this.#pollWhileAny();
   }
 
   /** What is left of removed files is freed at once. */
   async close(): Promise<void> {
     this.#closed.abort();
-    await this.#looking;
+    await this.#polling;
     await this.#letGo([...this.#handles.keys()]);
   }
 
-  async #lookWhileAny(): Promise<void> {
+  async #pollWhileAny(): Promise<void> {
     const { signal } = this.#closed;
     while (this.#handles.size > 0 && !signal.aborted) {
       let removed: readonly Removed[] = [];
       try {
-        await delay(LOOK_MS, undefined, { signal, ref: false });
+        await delay(POLL_MS, undefined, { signal, ref: false });
         removed = await this.#findRemoved();
         if (removed.length > 0) await this.#free(removed);
       } catch {
@@ -62,7 +62,7 @@ export class HeldFiles {
       }
       await this.#letGo(removed.map(({ path }) => path));
     }
-    this.#looking = undefined;
+    this.#polling = undefined;
   }
 
   async #findRemoved(): Promise<Removed[]> {

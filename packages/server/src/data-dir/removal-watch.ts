@@ -23,7 +23,7 @@ export interface RemovalWatchOptions {
 }
 
 /** etcd notices when it purges its files, within 30 s. */
-const LOOK_MS = 5_000;
+const POLL_MS = 5_000;
 /** Checking the held directories takes some microseconds. */
 const CHECK_MS = 500;
 
@@ -35,15 +35,15 @@ const CHECK_MS = 500;
 export class RemovalWatch {
   readonly #options: RemovalWatchOptions;
   readonly #timer: Timer;
-  /** At the last look. */
+  /** At the last poll. */
   #missed: string | undefined;
-  #lookedMs: number;
+  #polledMs: number;
   #isChecking = false;
   #isStopped = false;
 
   constructor(options: RemovalWatchOptions) {
     this.#options = options;
-    this.#lookedMs = options.clock.nowMs();
+    this.#polledMs = options.clock.nowMs();
     this.#timer = options.clock.every(CHECK_MS, () => void this.#check());
   }
 
@@ -58,17 +58,17 @@ export class RemovalWatch {
     this.#isChecking = true;
     const { fs, memberDirectory, walDirectory, engineDirectory, onFault } = this.#options;
     const held = [memberDirectory, walDirectory, engineDirectory()];
-    const error = (await displacedOf(fs, held)) ?? (await this.#look());
+    const error = (await displacedOf(fs, held)) ?? (await this.#poll());
     this.#isChecking = false;
     if (error === undefined || this.#isStopped) return;
     this.stop();
     onFault(error);
   }
 
-  async #look(): Promise<StorageError | undefined> {
+  async #poll(): Promise<StorageError | undefined> {
     const { clock, logger } = this.#options;
-    if (this.#isStopped || clock.nowMs() - this.#lookedMs < LOOK_MS) return undefined;
-    this.#lookedMs = clock.nowMs();
+    if (this.#isStopped || clock.nowMs() - this.#polledMs < POLL_MS) return undefined;
+    this.#polledMs = clock.nowMs();
     const path = await this.#missing().catch((error: unknown) => {
       rethrowInvariant(error);
       logger.debug("failed to look at the data directory", { error: String(error) });

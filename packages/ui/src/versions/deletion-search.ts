@@ -61,7 +61,7 @@ export class DeletionSearch {
     for (let back = FIRST_REVISIONS; high > Math.max(low, compactedRevision) + 1; back *= GROWTH) {
       const start = low === 0 ? Math.max(compactedRevision + 1, high - back) : low + 1;
       const range = { start, created, signal };
-      const seen = await this.#look(range);
+      const seen = await this.#probe(range);
       if (seen.compactedRevision > 0) compactedRevision = seen.compactedRevision;
       else if (!seen.isWhole) low = await this.#deletionFrom({ ...range, start: seen.last });
       else if (seen.last === 0) high = start;
@@ -112,7 +112,7 @@ export class DeletionSearch {
   }
 
   /** The changes from `start` up to the creation, or the first of them when there are many. */
-  async #look(range: SearchedRange) {
+  async #probe(range: SearchedRange) {
     const { start, created, signal } = range;
     const key = bytesToBase64(this.#options.key);
     const request = { key, range_end: "", start_revision: String(start) };

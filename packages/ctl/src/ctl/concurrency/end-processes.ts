@@ -4,7 +4,7 @@ import { pause } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 
 /** Between two looks at the processes that were told to end. */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 /**
  * A command and all that it has started. They have no process group of their own, since Node would
@@ -29,7 +29,7 @@ export async function endProcesses(
   let left = findProcesses(pid === undefined ? [] : [pid], variable);
   for (const id of left) send(id, "SIGTERM");
   while (left.length > 0 && nodeClock.nowMs() < killMs) {
-    await pause(nodeClock, Math.min(LOOK_MS, killMs - nodeClock.nowMs()));
+    await pause(nodeClock, Math.min(POLL_MS, killMs - nodeClock.nowMs()));
     left = findProcesses(left, variable);
   }
   const killed = new Set<number>();

@@ -191,7 +191,7 @@ class Run {
     // Appendices grow long in some lives, are taken over by new checkpoints in others, or stay away.
     const often = {
       sinceBytesMin: this.#random.pick([1, 1, 1_500]),
-      lookIntervalMs: 3,
+      checkIntervalMs: 3,
       deltaSinceBytesMin: 1,
       deltaRecordBytesMin: this.#random.pick([0, 0, 0, 1_000]),
     };

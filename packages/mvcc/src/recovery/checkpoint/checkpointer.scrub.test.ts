@@ -25,7 +25,7 @@ let disk: MemoryDisk;
 /** Twenty keys, each put twice, with a checkpoint. */
 beforeEach(async () => {
   fs = new MemoryFileSystem();
-  const checkpoints = { fs, path: PATH, sinceBytesMin: 1, lookIntervalMs: 1 };
+  const checkpoints = { fs, path: PATH, sinceBytesMin: 1, checkIntervalMs: 1 };
   const opened = await openStore({ store: { checkpoints } });
   for (let i = 0; i < 40; i++) opened.store.put(putOf(`k${i % 20}`, "1"));
   await expect.poll(() => fs.list("/")).toContain("checkpoint-db.index");

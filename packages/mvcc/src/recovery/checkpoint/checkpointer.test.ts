@@ -36,7 +36,7 @@ function open(
 ): Promise<OpenedStore> {
   const log = (message: string, fields: Readonly<Record<string, unknown>>) =>
     void lines.push({ message, fields });
-  const fixed = { fs, path: PATH, lookIntervalMs: 1 };
+  const fixed = { fs, path: PATH, checkIntervalMs: 1 };
   // A store that has crashed may still try to commit its position.
   const onFault = (error: unknown) => expect(String(error)).toContain("disk has crashed");
   return openStore({
@@ -97,7 +97,7 @@ test("the time that a checkpoint waits for its file does not lengthen its pauses
     },
   };
   const log = (message: string) => void lines.push({ message, fields: {} });
-  const checkpoints = { fs, path: PATH, lookIntervalMs: 1, sinceBytesMin: 1 };
+  const checkpoints = { fs, path: PATH, checkIntervalMs: 1, sinceBytesMin: 1 };
   const opened = await openStore({ store: { clock: timed, log, checkpoints } });
   opened.store.put(putOf("a", "1"));
   await line("wrote a checkpoint");
@@ -106,7 +106,7 @@ test("the time that a checkpoint waits for its file does not lengthen its pauses
 });
 
 /** One is due after each large put, and there is no moment between compactions to begin it. */
-const NO_TIME = { sinceBytesMin: 1, deltaRecordBytesMin: 1e6, lookIntervalMs: 1e6 };
+const NO_TIME = { sinceBytesMin: 1, deltaRecordBytesMin: 1e6, checkIntervalMs: 1e6 };
 
 test("compactions that follow each other at once leave room for checkpoints", async () => {
   const opened = await open(await withCheckpoint(), NO_TIME);

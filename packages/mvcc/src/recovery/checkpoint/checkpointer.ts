@@ -41,8 +41,8 @@ export interface CheckpointOptions extends CheckpointLocation, DueOptions {
    * error counts as corruption.
    */
   readonly isCorruption?: (error: unknown) => boolean;
-  /** `limits.lookIntervalMs` when absent. */
-  readonly lookIntervalMs?: number;
+  /** `limits.checkIntervalMs` when absent. */
+  readonly checkIntervalMs?: number;
 }
 
 /** The checkpoint that the next start would use. */
@@ -125,7 +125,7 @@ export class Checkpointer {
       if (this.#delta === undefined && this.#inFlight === undefined) this.#settled.forget();
       else this.#settled.add(generation);
     });
-    const periodMs = checkpoints.lookIntervalMs ?? limits.lookIntervalMs;
+    const periodMs = checkpoints.checkIntervalMs ?? limits.checkIntervalMs;
     this.#timer = state.clock.every(periodMs, () => this.#startDueWork());
   }
 

@@ -41,7 +41,7 @@ async function open(disk: MemoryDisk, options: Partial<CheckpointOptions>) {
     };
   };
   const log = (message: string, fields: object) => void lines.push({ message, ...fields });
-  const checkpoints = { fs, path: PATH, lookIntervalMs: 1, ...options };
+  const checkpoints = { fs, path: PATH, checkIntervalMs: 1, ...options };
   const opened = await openStore({ disk, buffer: { backend }, store: { log, checkpoints } });
   return Object.assign(opened, { readFrom: scans[0], scans });
 }
@@ -256,7 +256,7 @@ test("an orderly stop writes a checkpoint in place of a long delta", async () =>
   for (let i = 0; i < 100; i++) first.store.put(putOf("k0", LARGE));
   await appended(first);
   await first.close();
-  const opened = await open(first.disk, { sinceBytesMin: 1, lookIntervalMs: 1e6 });
+  const opened = await open(first.disk, { sinceBytesMin: 1, checkIntervalMs: 1e6 });
   await opened.store.beforeStop();
   await opened.close();
   expect([hasLine("wrote a checkpoint"), await framesOfDelta()]).toEqual([true, []]);

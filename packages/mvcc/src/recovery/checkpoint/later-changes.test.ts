@@ -34,7 +34,7 @@ test.each(["put", "deleted"])(
   async (change) => {
     const fs = new MemoryFileSystem();
     const log = vi.fn();
-    const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
+    const checkpoints = { fs, path: "/checkpoint", checkIntervalMs: 1, sinceBytesMin: 1 };
     const first = await openStore({
       leases: leasesWithOne(),
       store: { log, checkpoints },
@@ -53,7 +53,7 @@ test.each(["put", "deleted"])(
     const { store, leases, close } = await openStore({
       disk: first.disk,
       leases: leasesWithOne(),
-      store: { checkpoints: { ...checkpoints, fs: fs.crash("drop"), lookIntervalMs: 1e6 } },
+      store: { checkpoints: { ...checkpoints, fs: fs.crash("drop"), checkIntervalMs: 1e6 } },
     });
     const found = { revision: store.currentRevision, leased: [...leases.keys.get(LEASE)!] };
     await close();
@@ -73,7 +73,7 @@ test.each(["complete", "paused"])(
     await older.close();
     const fs = new MemoryFileSystem();
     const log = vi.fn();
-    const checkpoints = { fs, path: "/checkpoint", lookIntervalMs: 1, sinceBytesMin: 1 };
+    const checkpoints = { fs, path: "/checkpoint", checkIntervalMs: 1, sinceBytesMin: 1 };
     const first = await openStore({ leases: leasesWithOne(), store: { log, checkpoints } });
     const fileOpen = fs.open.bind(fs);
     vi.spyOn(fs, "open").mockImplementationOnce((path, mode) => {
@@ -85,7 +85,7 @@ test.each(["complete", "paused"])(
       log.mockImplementation((text) => text.includes("wrote a") && resolve(fs.crash("keep"))),
     );
     first.store.put(putFirst);
-    const kept = { ...checkpoints, fs: await written, lookIntervalMs: 1e6 };
+    const kept = { ...checkpoints, fs: await written, checkIntervalMs: 1e6 };
     await first.close();
     const { leases, close } = await openStore({
       disk: older.disk,

@@ -74,7 +74,7 @@ export const limits = {
    */
   stopMsMax: 8_000,
   /** How often to check whether a checkpoint is due. */
-  lookIntervalMs: 1_000,
+  checkIntervalMs: 1_000,
   /** Keys written in one time slice: about 2 ms. */
   sliceKeys: 4_000,
   /**

@@ -46,14 +46,14 @@ afterEach(async () => {
 const count = (text: string) => lines.filter((line) => line.includes(text)).length;
 
 /** A store with a checkpoint whose keys are then deleted, which puts too little for the next one. */
-async function deleteAll(lookIntervalMs: number, beforeCompaction = () => {}) {
-  const checkpoints = { fs, path: "/checkpoint", lookIntervalMs, stopSinceBytesMin: 1e9 };
-  const open = (disk: MemoryDisk, sinceBytesMin: number, everyMs = lookIntervalMs) =>
+async function deleteAll(checkIntervalMs: number, beforeCompaction = () => {}) {
+  const checkpoints = { fs, path: "/checkpoint", checkIntervalMs, stopSinceBytesMin: 1e9 };
+  const open = (disk: MemoryDisk, sinceBytesMin: number, everyMs = checkIntervalMs) =>
     openStore({
       disk,
       store: {
         log: (message) => void lines.push(message),
-        checkpoints: { ...checkpoints, sinceBytesMin, lookIntervalMs: everyMs },
+        checkpoints: { ...checkpoints, sinceBytesMin, checkIntervalMs: everyMs },
         compactionSleepMs: 0,
       },
     });

@@ -27,7 +27,7 @@ export class StatsHandler {
     this.#options = options;
     this.#startMs = options.clock.wallMs();
     this.#leaderSinceMs = this.#startMs;
-    this.#timer = options.clock.every(LEADER_CHECK_MS, () => this.#look());
+    this.#timer = options.clock.every(LEADER_CHECK_MS, () => this.#check());
   }
 
   stop(): void {
@@ -47,7 +47,7 @@ export class StatsHandler {
 
   async #self(): Promise<string> {
     const { access, clock } = this.#options;
-    this.#look();
+    this.#check();
     const members = await access.members();
     const uptimeMs = clock.wallMs() - this.#leaderSinceMs;
     return JSON.stringify({
@@ -76,7 +76,7 @@ export class StatsHandler {
     respondJson(exchange, 200, JSON.stringify({ leader: hexId(access.memberId), followers }));
   }
 
-  #look(): void {
+  #check(): void {
     const { leader } = this.#options.access.standing();
     if (leader === this.#leader) return;
     this.#leader = leader;

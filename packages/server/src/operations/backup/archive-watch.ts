@@ -66,7 +66,7 @@ export class ArchiveWatch implements BackupWatch {
   #found: Found | undefined;
   #view = "";
   #lookedMs = Number.NEGATIVE_INFINITY;
-  #lookIntervalMs: number = limits.lookIntervalMsMin;
+  #checkIntervalMs: number = limits.checkIntervalMsMin;
   /** The number of the owner record at the last look that has read it; 0 if there was none. */
   #signNumber: number | undefined;
   /** Set once the sign was renewed. It names the owner, and stays the same, as the log repeats it. */
@@ -95,10 +95,10 @@ export class ArchiveWatch implements BackupWatch {
   async look(): Promise<void> {
     const { clock } = this.#options;
     const { dueMs = 0 } = this.#plan ?? {};
-    const nextMs = this.#lookedMs + this.#lookIntervalMs;
+    const nextMs = this.#lookedMs + this.#checkIntervalMs;
     const atMs = dueMs > this.#lookedMs ? Math.min(dueMs, nextMs) : nextMs;
     if (this.#job !== undefined || clock.nowMs() < atMs) return;
-    this.#lookIntervalMs = Math.min(1.05 * this.#lookIntervalMs, limits.lookIntervalMsMax);
+    this.#checkIntervalMs = Math.min(1.05 * this.#checkIntervalMs, limits.checkIntervalMsMax);
     await Promise.race([this.#begin(() => this.#look()), pause(clock, joinTiming.retryMs)]);
   }
 
@@ -147,7 +147,7 @@ export class ArchiveWatch implements BackupWatch {
   #watchAnew(): void {
     const plan = this.#plan;
     if (!plan?.newest.owner || this.#isFree(plan.newest.owner)) return;
-    const dueMs = this.#options.clock.nowMs() + this.#lookIntervalMs + backupLimits.signStillMs;
+    const dueMs = this.#options.clock.nowMs() + this.#checkIntervalMs + backupLimits.signStillMs;
     plan.dueMs = Math.max(plan.dueMs, dueMs);
   }
 

@@ -23,8 +23,8 @@ export const memberBackupLimits = {
 /** For an empty member that looks at its backup. */
 export const archiveWatchLimits = {
   /** The pause between two looks grows from the one to the other, since S3 bills each request. */
-  lookIntervalMsMin: 1_000,
-  lookIntervalMsMax: 8_000,
+  checkIntervalMsMin: 1_000,
+  checkIntervalMsMax: 8_000,
   /** No cluster is founded on the result of an older look. */
   freshMs: 15_000,
   /**

@@ -38,14 +38,14 @@ export class AutoCompactor {
       const begun = { auto, nowMs: clock.nowMs(), revision: currentRevision() };
       this.#schedule = new PeriodicSchedule(begun);
     }
-    this.#timer = clock.every(this.#schedule.lookEveryMs, () => this.#look());
+    this.#timer = clock.every(this.#schedule.checkEveryMs, () => this.#check());
   }
 
   stop(): void {
     this.#timer.clear();
   }
 
-  #look(): void {
+  #check(): void {
     // One that hangs (no quorum, say) stops the rest: no further samples, no second proposal.
     if (this.#isCompacting) return;
     const { clock, currentRevision, mayCompact } = this.#options;

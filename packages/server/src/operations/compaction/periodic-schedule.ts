@@ -16,7 +16,7 @@ import type { CompactionSchedule } from "./schedule.ts";
  * ```
  */
 export class PeriodicSchedule implements CompactionSchedule {
-  readonly lookEveryMs: number;
+  readonly checkEveryMs: number;
   readonly fields: Readonly<Record<string, string>>;
   readonly #intervalMs: number;
   readonly #notesMax: number;
@@ -34,8 +34,8 @@ export class PeriodicSchedule implements CompactionSchedule {
   }) {
     const { retentionMs } = options.auto;
     this.#intervalMs = Math.min(retentionMs, compactionLimits.intervalMsMax);
-    this.lookEveryMs = this.#intervalMs / compactionLimits.looksPerInterval;
-    this.#notesMax = Math.floor(retentionMs / this.lookEveryMs) + 1;
+    this.checkEveryMs = this.#intervalMs / compactionLimits.checksPerInterval;
+    this.#notesMax = Math.floor(retentionMs / this.checkEveryMs) + 1;
     this.#notes = [options.revision];
     this.#doneMs = options.nowMs;
     this.#waitMs = retentionMs;
@@ -45,7 +45,7 @@ export class PeriodicSchedule implements CompactionSchedule {
   due(nowMs: number): MainRevision | undefined {
     const revision = this.#notes[0];
     // A timer may fire a little early, and that look must not wait for the next one.
-    const isEarly = nowMs - this.#doneMs < this.#waitMs - this.lookEveryMs / 2;
+    const isEarly = nowMs - this.#doneMs < this.#waitMs - this.checkEveryMs / 2;
     if (isEarly || revision === undefined || revision === this.#last) return undefined;
     // Like etcd, also when the compaction then fails: the next try is one look later.
     this.#waitMs = this.#intervalMs;

@@ -4,7 +4,7 @@ import type { CompactionSchedule } from "./schedule.ts";
 
 /** Keeps the newest `retentionRevisions` revisions; checks every 5 minutes. */
 export class RevisionSchedule implements CompactionSchedule {
-  readonly lookEveryMs = compactionLimits.revisionIntervalMs;
+  readonly checkEveryMs = compactionLimits.revisionIntervalMs;
   readonly fields: Readonly<Record<string, number>>;
   readonly #retentionRevisions: number;
   #last: MainRevision = 0;

@@ -28,7 +28,7 @@ export interface SpaceScheduleOptions {
  * has grown, and otherwise now and then, since deletions hardly change the store's size.
  */
 export class SpaceSchedule implements CompactionSchedule {
-  readonly lookEveryMs = spaceLimits.lookEveryMs;
+  readonly checkEveryMs = spaceLimits.checkEveryMs;
   readonly fields = {};
   readonly #options: SpaceScheduleOptions;
   #liveBytes = 0;

@@ -1,7 +1,7 @@
 /** When a member reclaims space. A share is a fraction of the quota. */
 export const spaceLimits = {
   /** Pause between two checks of the store's size. Source: the interval of the engine's commits. */
-  lookEveryMs: 100,
+  checkEveryMs: 100,
   /** A member ends its NOSPACE at or below this share, so that the next writes don't raise it. */
   fullShare: 0.95,
   /** Below this share, unused space is left to the engine, which may use it again. */

@@ -21,13 +21,13 @@ export function leaveRemovedDirectory({ member, clientTls, peerTls }: Config): v
   ]);
   const places = [member.dataDir, member.walDir, ...files];
   if (places.some((place) => place !== undefined && !isAbsolute(place))) return;
-  const look = () => {
+  const check = () => {
     try {
       realpathSync.native(".");
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") process.chdir("/");
     }
   };
-  look();
-  subscribe(BEFORE_THREAD, look);
+  check();
+  subscribe(BEFORE_THREAD, check);
 }

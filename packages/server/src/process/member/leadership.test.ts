@@ -12,7 +12,7 @@ test("the leader alone has the leases, and adds the time that an election may ha
     opened,
     leaseExtensionMs: 5_000,
     consensus: () => ({ node, proposer, reads: { leaderChanged() {} }, wake() {} }),
-    membership: () => ({ changes: { retry() {} }, versions: { look() {} } }),
+    membership: () => ({ changes: { retry() {} }, versions: { check() {} } }),
     leases: () => ({ leaderChanged() {}, retryNow() {} }),
   } as unknown as LeadershipOptions);
   lessor.grant(1n, 10);

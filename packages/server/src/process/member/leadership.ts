@@ -52,6 +52,6 @@ export class Leadership {
     leases().retryNow();
     if (!consensus().node.isLeader) return;
     opened.lessor.promote(leaseExtensionMs);
-    membership().versions.look();
+    membership().versions.check();
   }
 }

@@ -82,7 +82,7 @@ export class MemberSpace implements QuotaRules {
       defragment: (isUrgent) => maintenance.defragment(isUrgent),
       isStopped: () => signal.aborted,
     });
-    const timer = clock.every(spaceLimits.lookEveryMs, () => this.#check());
+    const timer = clock.every(spaceLimits.checkEveryMs, () => this.#check());
     signal.addEventListener("abort", () => timer.clear());
     // A leader may send more than the disk holds before the first measurement.
     consensus.renewAppendBudget(0);

@@ -23,14 +23,14 @@ export class LeaseCheckpointer {
   }) {
     this.#opened = options.opened;
     this.#proposer = options.proposer;
-    this.#timer = options.clock.every(serverLimits.leaseExpiryCheckMs, () => this.#look());
+    this.#timer = options.clock.every(serverLimits.leaseExpiryCheckMs, () => this.#check());
   }
 
   stop(): void {
     this.#timer.clear();
   }
 
-  #look(): void {
+  #check(): void {
     if (this.#isProposed) return;
     const due = this.#opened.lessor.dueCheckpoints();
     if (due.length === 0) return;
@@ -46,7 +46,7 @@ export class LeaseCheckpointer {
     const applied = () => {
       this.#isProposed = false;
       // More than fit into one proposal may be due.
-      this.#look();
+      this.#check();
     };
     try {
       const owner = { applied, failed, endsWithTerm: true };

@@ -50,7 +50,7 @@ export class LeaseExpirer {
     this.#timer = options.clock.every(serverLimits.leaseExpiryCheckMs, () => {
       // Read the clock even when there is nothing to expire, or the gap would count as a pause.
       this.#opened.leaseTime.nowMs();
-      this.#look();
+      this.#check();
     });
   }
 
@@ -58,7 +58,7 @@ export class LeaseExpirer {
     this.#timer.clear();
   }
 
-  #look(): void {
+  #check(): void {
     const { isLeader, term, appliedIndex } = this.#node;
     if (!isLeader || (this.#failedAt?.term === term && appliedIndex < this.#failedAt.index)) return;
     // The lessor won't return these again for some seconds, so take only as many as can start now.
@@ -91,7 +91,7 @@ export class LeaseExpirer {
           this.expired++;
           done();
           // A slot is free: a burst of expiries is worked off without waiting for the next look.
-          this.#look();
+          this.#check();
         },
         failed: (outcome) => {
           this.#onExpiry?.({ id, outcome });

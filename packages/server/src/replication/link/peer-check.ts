@@ -44,7 +44,7 @@ export class PeerCheck {
     const voters = cluster.members().filter((each) => each.id !== id && !each.isLearner);
     const [unreachable, emptyUrls, movedToUrls] = await Promise.all([
       Promise.all(voters.map((voter) => this.#checkVoter(voter))),
-      this.#lookAtListed(member.joinUrls ?? []),
+      this.#probeListed(member.joinUrls ?? []),
       this.#findMove(),
     ]);
     return {
@@ -68,7 +68,7 @@ export class PeerCheck {
       const connected = cluster.members().filter(({ id }) => hasAllStreams(id));
       const known = [...member.advertisePeerUrls, ...connected.flatMap(({ peerUrls }) => peerUrls)];
       const urls = member.joinUrls?.filter((url) => !known.includes(url)) ?? [];
-      await Promise.all([this.#lookAtListed(urls), this.#findMove()]);
+      await Promise.all([this.#probeListed(urls), this.#findMove()]);
     }
   }
 
@@ -80,7 +80,7 @@ export class PeerCheck {
   }
 
   /** Notes the strangers. @returns the URLs at which an empty member waits */
-  async #lookAtListed(urls: readonly string[]): Promise<string[]> {
+  async #probeListed(urls: readonly string[]): Promise<string[]> {
     const { member, signal } = this.#options;
     // Without a cluster id, so that no empty member takes the question for a call of its cluster.
     const seen = await Promise.all(urls.map((url) => lookAt({ ...member, signal }, url)));

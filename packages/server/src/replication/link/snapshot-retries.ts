@@ -87,12 +87,12 @@ export class SnapshotRetries {
     const pauseMs = Math.min(PAUSE_MS_MAX, series.failures++ * (clock.nowMs() - series.sinceMs));
     const dueMs = clock.nowMs() + pauseMs;
     const failedSinceMs = respondingSinceMs(id);
-    const look = (): void => {
+    const check = (): void => {
       const leftMs = dueMs - clock.nowMs();
       const sinceMs = respondingSinceMs(id);
       const isBack = sinceMs !== undefined && sinceMs !== failedSinceMs;
       if (leftMs > 0 && !isBack) {
-        series.pause = clock.after(Math.min(leftMs, POLL_MS), look);
+        series.pause = clock.after(Math.min(leftMs, POLL_MS), check);
         return;
       }
       series.sinceMs = clock.nowMs();
@@ -100,7 +100,7 @@ export class SnapshotRetries {
       onDue(id);
     };
     series.pause?.clear();
-    look();
+    check();
     return pauseMs;
   }
 

@@ -34,7 +34,7 @@ export class Downgrades {
   constructor(options: DowngradesOptions) {
     this.#options = options;
     const { clock, checkIntervalMs } = options;
-    if (checkIntervalMs > 0) this.#timer = clock.every(checkIntervalMs, () => this.#look());
+    if (checkIntervalMs > 0) this.#timer = clock.every(checkIntervalMs, () => this.#poll());
   }
 
   stop(): void {
@@ -88,7 +88,7 @@ export class Downgrades {
     if (cluster.downgrade.enabled) throw apiError("downgradeInProgress");
   }
 
-  #look(): void {
+  #poll(): void {
     const { cluster, isLeader, logger } = this.#options;
     if (this.#isChecking || !isLeader() || !cluster.downgrade.enabled) return;
     this.#isChecking = true;

@@ -40,7 +40,7 @@ export class VersionMonitor {
 
   constructor(options: VersionMonitorOptions) {
     this.#options = options;
-    this.#timer = options.clock.every(serverLimits.versionMonitorMs, () => this.look());
+    this.#timer = options.clock.every(serverLimits.versionMonitorMs, () => this.check());
   }
 
   stop(): void {
@@ -48,7 +48,7 @@ export class VersionMonitor {
   }
 
   /** Called every 4 s, and when a leader has begun its term. */
-  look(): void {
+  check(): void {
     const { isLeader, logger } = this.#options;
     try {
       this.#followClusterVersion();

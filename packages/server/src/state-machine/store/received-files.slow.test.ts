@@ -40,7 +40,7 @@ async function memberOn(backend: Backend, engineDirectory: string): Promise<Memb
   const opening = await openingOf(nodeClock, new MemoryDisk());
   const lines: unknown[] = [];
   const logger = recordingLogger((...line) => lines.push(line));
-  const indexCheckpoints = { lookIntervalMs: 3_600_000, stopSinceBytesMin: 1 };
+  const indexCheckpoints = { checkIntervalMs: 3_600_000, stopSinceBytesMin: 1 };
   const opened = await openStore({
     ...opening,
     backend,

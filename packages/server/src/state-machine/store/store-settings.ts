@@ -21,7 +21,7 @@ export interface StoreSettings extends RaftTiming {
   /** When the store's index is checkpointed; absent: the store's defaults. */
   readonly indexCheckpoints?: Pick<
     CheckpointOptions,
-    "sinceBytesMin" | "stopSinceBytesMin" | "lookIntervalMs"
+    "sinceBytesMin" | "stopSinceBytesMin" | "checkIntervalMs"
   >;
   /** Comparisons of the members' data; absent: none. */
   readonly corruptionChecks?: CorruptionChecks;

@@ -130,11 +130,11 @@ export class SimpleTokens implements Tokens {
       const patienceMs = ((waiter.deadlineMs ?? Number.POSITIVE_INFINITY) - nowMs) / 2;
       const untilMs = nowMs + Math.min(authLimits.tokenWaitMs, patienceMs);
       this.#waiting.push({ index, untilMs, waiter, resolve });
-      this.#timer ??= this.#clock.every(authLimits.appliedIndexPollMs, () => this.#look());
+      this.#timer ??= this.#clock.every(authLimits.appliedIndexPollMs, () => this.#check());
     });
   }
 
-  #look(): void {
+  #check(): void {
     const appliedIndex = this.#appliedIndex();
     const nowMs = this.#clock.nowMs();
     const isOver = ({ index, untilMs, waiter }: Waiting) =>
