@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vites
 import { Flag, FrameType, Setting } from "./http2/frame.ts";
 import { ErrorCode } from "./http2/http2-error.ts";
 import type { Http2Exchange } from "./http2-exchange.ts";
-import { echoMethods, FakeClock, type Harness, startHarness } from "./testing/harness.ts";
+import { echoMethods, type Harness, SocketClock, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -240,7 +240,7 @@ describe("deadline and cancellation", () => {
 
   it("a deadline cancels the call and responds with DEADLINE_EXCEEDED", async () => {
     const { methods, calls } = keeping();
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const own = await startHarness({ methods, clock });
     const raw = await RawClient.handshake(own.port);
     raw.send(
@@ -268,7 +268,7 @@ describe("deadline and cancellation", () => {
   });
 
   it("a response that nobody took before the deadline is dropped", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const own = await startHarness({ clock });
     const raw = await RawClient.handshake(own.port, [Setting.INITIAL_WINDOW_SIZE, 100]);
     raw.send(

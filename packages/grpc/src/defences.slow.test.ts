@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from "vitest";
 import { CLIENT_PREFACE, Flag, FrameType, Setting } from "./http2/frame.ts";
 import { ErrorCode } from "./http2/http2-error.ts";
 import type { TransportLimits } from "./limits.ts";
-import { FakeClock, type Harness, startHarness } from "./testing/harness.ts";
+import { type Harness, SocketClock, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -20,7 +20,7 @@ let harness: Harness;
 
 afterEach(() => harness.close());
 
-async function start(limits: Partial<TransportLimits> = {}, clock = new FakeClock()) {
+async function start(limits: Partial<TransportLimits> = {}, clock = new SocketClock()) {
   harness = await startHarness({ limits, clock });
   return { clock, client: await RawClient.handshake(harness.port) };
 }
@@ -177,7 +177,7 @@ describe("a flood ends its connection with ENHANCE_YOUR_CALM", () => {
 
 describe("time-outs", () => {
   it("a connection without preface is closed", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock });
     const client = await RawClient.open(harness.port);
     client.send(Buffer.from(CLIENT_PREFACE.slice(0, 10)));
@@ -187,7 +187,7 @@ describe("time-outs", () => {
   });
 
   it("settings that are never acknowledged are SETTINGS_TIMEOUT", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock });
     const client = await RawClient.open(harness.port);
     client.send(Buffer.from(CLIENT_PREFACE), settingsFrame());
@@ -314,7 +314,7 @@ describe("keepalive", () => {
   });
 
   it("with a time-out of 0 a silent connection is pinged again and again, and never closed", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock, keepalive: { intervalMs: 1000, timeoutMs: 0 } });
     const client = await RawClient.handshake(harness.port);
     client.send(unaryRequest(1, UNARY, Buffer.alloc(1)));
@@ -329,7 +329,7 @@ describe("keepalive", () => {
   });
 
   it("an interval of 0 sends no pings, and a minimum time of 0 accepts any number", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock, keepalive: { intervalMs: 0, minTimeMs: 0 } });
     const client = await RawClient.handshake(harness.port);
     const hasResponse = async (id: number) => {
@@ -351,7 +351,7 @@ describe("a process that stood still reads what has arrived before it judges", (
   const PAUSE_MS = 60_000;
 
   it("the acknowledgement of its settings", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock });
     const client = await RawClient.open(harness.port);
     client.send(Buffer.from(CLIENT_PREFACE), settingsFrame());
@@ -365,7 +365,7 @@ describe("a process that stood still reads what has arrived before it judges", (
   });
 
   it("an acknowledgement that comes at the last moment", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock });
     const client = await RawClient.open(harness.port);
     client.send(Buffer.from(CLIENT_PREFACE), settingsFrame());

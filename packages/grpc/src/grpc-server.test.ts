@@ -8,7 +8,7 @@ import { afterEach, describe, expect, it, vi } from "vitest";
 import { GrpcServer } from "./grpc-server.ts";
 import { CLIENT_PREFACE, Flag, FrameType, Setting, STREAM_ID_MAX } from "./http2/frame.ts";
 import { sniffProtocol } from "./sniff.ts";
-import { echoMethods, FakeClock, type Harness, listen, startHarness } from "./testing/harness.ts";
+import { echoMethods, type Harness, listen, SocketClock, startHarness } from "./testing/harness.ts";
 import {
   frame,
   grpcMessage,
@@ -70,7 +70,7 @@ describe("drain", () => {
   });
 
   it("does not wait for ever for the ping's ack, and drains late connections too", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     harness = await startHarness({ clock });
     const client = await RawClient.handshake(harness.port);
     const drained = harness.server.drain();
@@ -85,7 +85,7 @@ describe("drain", () => {
   });
 
   it("waits longer for the ping's ack behind a long response", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const handle = (call: UnaryCall) => call.respond(Buffer.alloc(200_000));
     const methods = echoMethods().set("/test.Echo/Long", { kind: "unary", handle });
     harness = await startHarness({ clock, methods });
@@ -103,7 +103,7 @@ describe("drain", () => {
   });
 
   it("gives the end of a long response some seconds to arrive", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const handle = (call: UnaryCall) => call.respond(Buffer.alloc(200_000));
     const methods = echoMethods().set("/test.Echo/Long", { kind: "unary", handle });
     harness = await startHarness({ clock, methods });
@@ -234,7 +234,7 @@ describe("sniffProtocol", () => {
   });
 
   it("reads what waited in the socket while the process stood still", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const listener = createServer();
     const port = await listen(listener);
     const accepted = once(listener, "connection");
@@ -253,7 +253,7 @@ describe("sniffProtocol", () => {
   });
 
   it("destroys a socket that says nothing", async () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     let isSniffing = false;
     const listener = createServer((socket) => {
       sniffProtocol(socket, { clock, timeoutMs: 1_000 }, () => undefined);

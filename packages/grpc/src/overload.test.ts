@@ -2,7 +2,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { Flag } from "./http2/frame.ts";
-import { FakeClock, type Harness, startHarness } from "./testing/harness.ts";
+import { type Harness, SocketClock, startHarness } from "./testing/harness.ts";
 import {
   dataFrame,
   grpcMessage,
@@ -20,7 +20,7 @@ let harness: Harness;
 afterEach(() => harness.close());
 
 /** Its next turns wait until `isHeld` says no: the system may deliver what was sent much later. */
-class HeldClock extends FakeClock {
+class HeldClock extends SocketClock {
   isHeld = (): boolean => false;
 
   override soon(callback: () => void): void {

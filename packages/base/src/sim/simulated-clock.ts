@@ -53,6 +53,11 @@ export class SimulatedClock implements Clock {
     this.#soon.push(callback);
   }
 
+  /** Runs one turn of the event loop: what its callbacks ask for with `soon` waits for the next. */
+  runSoon(): void {
+    for (const callback of this.#soon.splice(0)) callback();
+  }
+
   /** When the next callback is due; undefined when there is none. */
   nextDueMs(): number | undefined {
     if (this.#soon.length > 0) return this.#nowMs;

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { Flag, FrameType } from "../http2/frame.ts";
 import { defaultLimits } from "../limits.ts";
-import { FakeClock, type Harness, startHarness } from "../testing/harness.ts";
+import { type Harness, SocketClock, startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -22,7 +22,7 @@ afterEach(() => harness.close());
 
 /** A client whose first measuring ping was acknowledged, and whose second one has arrived. */
 async function withResponseOwed() {
-  const clock = new FakeClock();
+  const clock = new SocketClock();
   harness = await startHarness({ clock });
   const client = await RawClient.handshake(harness.port);
   let streamId = -1;
@@ -85,5 +85,5 @@ test("no ack waits while a response does, which wider windows would let through"
 test("a connection that ends leaves no timer behind", async () => {
   const { clock } = await withResponseOwed();
   await harness.close();
-  expect(clock.timers).toBe(0);
+  expect(clock.nextDueMs()).toBeUndefined();
 });

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "vitest";
 import { CLIENT_PREFACE, Flag, FrameType, INITIAL_WINDOW_BYTES } from "../http2/frame.ts";
 import { MESSAGE_PREFIX_BYTES } from "../stream/message-reader.ts";
-import { FakeClock, type Harness, startHarness } from "../testing/harness.ts";
+import { type Harness, SocketClock, startHarness } from "../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -24,7 +24,7 @@ afterEach(() => harness.close());
 
 /** A client whose handshake takes `handshakeMs` on the server's clock. */
 async function connect(handshakeMs: number) {
-  const clock = new FakeClock();
+  const clock = new SocketClock();
   const limits = {
     connectionWindowBytes: SMALL_BYTES,
     distantWindowBytesMax: DISTANT_BYTES,

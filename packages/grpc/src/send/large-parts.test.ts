@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { defaultLimits, portions } from "../limits.ts";
-import { FakeClock } from "../testing/harness.ts";
+import { SocketClock } from "../testing/harness.ts";
 import { LargeParts } from "./large-parts.ts";
 
 const PART = 1_000_000;
@@ -9,7 +9,7 @@ const SPENT = defaultLimits.sharedQueueBytes * portions.queueShare;
 /** Streams that each ask for one part, while other connections have spent the shared room. */
 function lineOf(count: number) {
   const context = {
-    clock: new FakeClock(),
+    clock: new SocketClock(),
     limits: defaultLimits,
     queued: { bytes: SPENT, heldBytes: 0 },
   };

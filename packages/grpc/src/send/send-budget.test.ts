@@ -3,14 +3,14 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { FrameType, Setting } from "../http2/frame.ts";
 import { ErrorCode } from "../http2/http2-error.ts";
 import { defaultLimits } from "../limits.ts";
-import { FakeClock, type Harness, startHarness } from "../testing/harness.ts";
+import { type Harness, SocketClock, startHarness } from "../testing/harness.ts";
 import { RawClient, unaryRequest, windowUpdate } from "../testing/raw-client.ts";
 import type { Method, UnaryCall } from "../types.ts";
 import { SendBudget } from "./send-budget.ts";
 
 let harness: Harness;
 let client: RawClient;
-let clock: FakeClock;
+let clock: SocketClock;
 
 /**
  * Streams 1 to 7 get their responses together: three long ones pass the hard limit. Then a short
@@ -24,7 +24,7 @@ beforeEach(async () => {
   };
   const methods = new Map<string, Method>([["/a.B/C", { kind: "unary", handle }]]);
   const limits = { queuedResponseSoftBytesMax: 100_000, queuedResponseHardBytesMax: 250_000 };
-  clock = new FakeClock();
+  clock = new SocketClock();
   harness = await startHarness({ methods, limits, clock });
   client = await RawClient.handshake(harness.port, [Setting.INITIAL_WINDOW_SIZE, 0]);
   client.send(...[1, 3, 5, 7, 9].map((id) => unaryRequest(id, "/a.B/C", Buffer.alloc(1))));

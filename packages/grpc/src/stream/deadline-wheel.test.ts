@@ -1,7 +1,7 @@
 import { createPrng } from "@kvorum/base";
 import { testSeed } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
-import { FakeClock } from "../testing/harness.ts";
+import { SocketClock } from "../testing/harness.ts";
 import { type DeadlineEntry, DeadlineWheel } from "./deadline-wheel.ts";
 
 function entry(deadlineMs: number, expire: () => void): DeadlineEntry {
@@ -12,7 +12,7 @@ describe("DeadlineWheel", () => {
   it("fires every entry once, never early, at most two slots late", () => {
     const seed = testSeed();
     const prng = createPrng(seed);
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const wheel = new DeadlineWheel(clock, 10);
     const latenessMs: number[] = [];
     let expected = 0;
@@ -34,11 +34,11 @@ describe("DeadlineWheel", () => {
     expect(Math.min(...latenessMs)).toBeGreaterThanOrEqual(0);
     expect(Math.max(...latenessMs)).toBeLessThanOrEqual(20);
     expect(wheel.size).toBe(0);
-    expect(clock.timers).toBe(0);
+    expect(clock.nextDueMs()).toBeUndefined();
   });
 
   it("fires what has passed already at the next tick", () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const wheel = new DeadlineWheel(clock, 10);
     let fired = 0;
     wheel.add(entry(0, () => fired++));
@@ -47,7 +47,7 @@ describe("DeadlineWheel", () => {
   });
 
   it("catches up after a long stop of the process", () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const wheel = new DeadlineWheel(clock, 10);
     const fired: number[] = [];
     for (const ms of [50, 5_000, 9_000, 100_000]) {
@@ -62,7 +62,7 @@ describe("DeadlineWheel", () => {
   });
 
   it("lets one expiry remove another entry", () => {
-    const clock = new FakeClock();
+    const clock = new SocketClock();
     const wheel = new DeadlineWheel(clock, 10);
     let fired = 0;
     const entries: DeadlineEntry[] = [];

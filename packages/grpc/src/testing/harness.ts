@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
-import type { Clock } from "@kvorum/base";
+import { type Clock, SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { GrpcServer, type GrpcServerOptions } from "../grpc-server.ts";
 import type { Http2Handler } from "../http2-exchange.ts";
@@ -117,59 +117,9 @@ function download(call: StreamCall): void {
   };
 }
 
-/** A clock whose time moves only when told to. */
-export class FakeClock implements Clock {
-  #nowMs = 1000;
-  #timers = new Set<{ atMs: number; periodMs: number; callback: () => void }>();
-
-  wallMs(): number {
-    return this.#nowMs;
-  }
-
-  nowMs(): number {
-    return this.#nowMs;
-  }
-
-  soon(callback: () => void): void {
+/** Simulated time with real turns of the event loop, since the server's sockets are real. */
+export class SocketClock extends SimulatedClock {
+  override soon(callback: () => void): void {
     nodeClock.soon(callback);
-  }
-
-  after(delayMs: number, callback: () => void): { clear(): void } {
-    return this.#add(delayMs, 0, callback);
-  }
-
-  every(periodMs: number, callback: () => void): { clear(): void } {
-    return this.#add(periodMs, periodMs, callback);
-  }
-
-  get timers(): number {
-    return this.#timers.size;
-  }
-
-  advance(ms: number): void {
-    const endMs = this.#nowMs + ms;
-    for (;;) {
-      const due = [...this.#timers].sort((a, b) => a.atMs - b.atMs)[0];
-      if (due === undefined || due.atMs > endMs) break;
-      this.#nowMs = Math.max(this.#nowMs, due.atMs);
-      if (due.periodMs > 0) due.atMs += due.periodMs;
-      else this.#timers.delete(due);
-      due.callback();
-    }
-    this.#nowMs = endMs;
-  }
-
-  /** Time passes while the process stands still: a periodic timer then fires once. */
-  stall(ms: number): void {
-    this.#nowMs += ms;
-    for (const timer of this.#timers) {
-      if (timer.periodMs > 0) timer.atMs = Math.max(timer.atMs, this.#nowMs);
-    }
-  }
-
-  #add(delayMs: number, periodMs: number, callback: () => void): { clear(): void } {
-    const timer = { atMs: this.#nowMs + delayMs, periodMs, callback };
-    this.#timers.add(timer);
-    return { clear: () => this.#timers.delete(timer) };
   }
 }

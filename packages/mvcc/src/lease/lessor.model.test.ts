@@ -1,7 +1,6 @@
-import { createPrng, type LeaseId } from "@kvorum/base";
+import { createPrng, type LeaseId, SimulatedClock } from "@kvorum/base";
 import { testSeed } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
-import { ManualClock } from "../watch/testing/manual-clock.ts";
 import { Lessor } from "./lessor.ts";
 import { FakeBufferedStore } from "./testing/fake-buffered-store.ts";
 
@@ -22,7 +21,7 @@ interface ModelLease {
 /** Random work on a lessor, compared with a plain model of it after each step. */
 class Run {
   readonly #prng;
-  readonly #clock = new ManualClock();
+  readonly #clock = new SimulatedClock();
   readonly #store = new FakeBufferedStore();
   readonly #model = new Map<LeaseId, ModelLease>();
   #lessor: Lessor;

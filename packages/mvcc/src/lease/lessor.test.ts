@@ -1,14 +1,13 @@
 import { leasepb } from "@kvorum/api";
-import { bigintToBytes, type LeaseId, TimeHeap } from "@kvorum/base";
+import { bigintToBytes, type LeaseId, SimulatedClock, TimeHeap } from "@kvorum/base";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { ManualClock } from "../watch/testing/manual-clock.ts";
 import { Lessor } from "./lessor.ts";
 import { leaseLimits } from "./limits.ts";
 import { FakeBufferedStore } from "./testing/fake-buffered-store.ts";
 
 const MINUTE_MS = 60_000;
 let store: FakeBufferedStore;
-let clock: ManualClock;
+let clock: SimulatedClock;
 let lessor: Lessor;
 
 function make(options?: { readonly persists?: boolean }): Lessor {
@@ -45,7 +44,7 @@ function revoke(id: LeaseId): readonly string[] {
 
 beforeEach(() => {
   store = new FakeBufferedStore();
-  clock = new ManualClock();
+  clock = new SimulatedClock();
   lessor = make();
 });
 

@@ -1,11 +1,10 @@
 import { type etcdserverpb, mvccpb } from "@kvorum/api";
-import { createPrng, type MainRevision, type Prng } from "@kvorum/base";
+import { createPrng, type MainRevision, type Prng, SimulatedClock } from "@kvorum/base";
 import { testSeeds } from "@kvorum/base/testing";
 import { describe, expect, it } from "vitest";
 import type { StoreEvent } from "../types.ts";
 import { FakeOutput } from "./testing/fake-output.ts";
 import { type Change, FakeStore } from "./testing/fake-store.ts";
-import { ManualClock } from "./testing/manual-clock.ts";
 import { createRequest, testHeader } from "./testing/requests.ts";
 import { WatchHub } from "./watch-hub.ts";
 import type { WatchStream } from "./watch-stream.ts";
@@ -37,7 +36,7 @@ interface StreamUnderTest {
 /** Runs random work against a hub and checks every response as it is sent. */
 class Run {
   readonly #prng: Prng;
-  readonly #clock = new ManualClock();
+  readonly #clock = new SimulatedClock();
   readonly #store = new FakeStore();
   readonly #hub: WatchHub;
   readonly #streams: StreamUnderTest[] = [];

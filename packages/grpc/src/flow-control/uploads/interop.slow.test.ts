@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import { expect, onTestFinished, test } from "vitest";
 import type { Http2Exchange } from "../../http2-exchange.ts";
-import { FakeClock, type Harness, startHarness } from "../../testing/harness.ts";
+import { type Harness, SocketClock, startHarness } from "../../testing/harness.ts";
 import { grpcMessage, requestFields } from "../../testing/raw-client.ts";
 
 const MIB = 1 << 20;
@@ -59,7 +59,7 @@ test.each([{}, { "content-length": 2 * MIB }])(
   async (fields) => {
     const kept: Http2Exchange[] = [];
     const harness = await startHarness({
-      clock: new FakeClock(),
+      clock: new SocketClock(),
       limits: { uploadsBytesMax: MIB },
       onHttp2Request: (exchange) => kept.push(exchange),
     });
@@ -77,7 +77,7 @@ test.each([{}, { "content-length": 2 * MIB }])(
 );
 
 test("streams and short requests go on through narrow windows", async () => {
-  const harness = await startHarness({ clock: new FakeClock(), limits: { uploadsBytesMax: 1 } });
+  const harness = await startHarness({ clock: new SocketClock(), limits: { uploadsBytesMax: 1 } });
   const session = sessionOf(harness);
   const open = (name: string) =>
     session.request(Object.fromEntries(requestFields(`/test.Echo/${name}`)));

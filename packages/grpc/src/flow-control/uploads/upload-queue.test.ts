@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { Flag, FrameType, Setting } from "../../http2/frame.ts";
 import { defaultLimits, type TransportLimits, uploads } from "../../limits.ts";
-import { FakeClock, startHarness } from "../../testing/harness.ts";
+import { SocketClock, startHarness } from "../../testing/harness.ts";
 import {
   dataFrame,
   frame,
@@ -19,7 +19,7 @@ const FULL = defaultLimits.streamWindowBytes;
 async function serve(limits: Partial<TransportLimits>, connectionFraction = 100) {
   const share = vi.spyOn(uploads, "connectionFraction", "get").mockReturnValue(connectionFraction);
   onTestFinished(() => share.mockRestore());
-  const clock = new FakeClock();
+  const clock = new SocketClock();
   const harness = await startHarness({ clock, limits });
   onTestFinished(() => harness.close());
   const connect = async () => uploaderOf(await RawClient.handshake(harness.port));
@@ -153,7 +153,7 @@ test("a closed connection frees its budget, its head start and its timers", asyn
   expect(await next.initialWindows()).toEqual([FIRST, FULL]);
   await next.begin(1);
   harness.server.close();
-  expect(clock.timers).toBe(0);
+  expect(clock.nextDueMs()).toBeUndefined();
 });
 
 test("a head start passes on when it lies idle, and is withdrawn for a while by a wait", async () => {

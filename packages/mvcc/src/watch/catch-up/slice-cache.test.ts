@@ -1,8 +1,8 @@
+import { SimulatedClock } from "@kvorum/base";
 import { expect, test, vi } from "vitest";
 import type { StoreEvent, WatchSource } from "../../types.ts";
 import { watchLimits } from "../limits.ts";
 import { FakeOutput } from "../testing/fake-output.ts";
-import { ManualClock } from "../testing/manual-clock.ts";
 import { createRequest } from "../testing/requests.ts";
 import { StreamHarness } from "../testing/stream-harness.ts";
 import { EventLog, type LogSlice } from "./event-log.ts";
@@ -27,7 +27,7 @@ test.each([
   { bytes: 1 << 20, kept: 47 },
   { bytes: 20 << 20, kept: watchLimits.slicesMax },
 ])("of reads with $bytes bytes the last $kept are kept", ({ bytes, kept }) => {
-  const cache = new SliceCache(new ManualClock());
+  const cache = new SliceCache(new SimulatedClock());
   const events = [putOf(bytes)];
   const mains = Array.from({ length: 100 }, (_, i) => i + 1);
   for (const main of mains) {
@@ -38,7 +38,7 @@ test.each([
 });
 
 test("cached reads are dropped when the previous values of their events make them large", () => {
-  const cache = new SliceCache(new ManualClock());
+  const cache = new SliceCache(new SimulatedClock());
   const store = { compactRevision: 0 };
   const slices = [1, 2, 3, 4].map((main) =>
     cache.add({ from: main, next: main + 1, revisions: [{ main, events: UPDATES }] }),
@@ -53,7 +53,7 @@ const KEPT_BYTES_MAX = watchLimits.keptWireBytesMax + 2 * OLD_VALUE.length;
 
 test("one cached read keeps a bounded part of its previous values", () => {
   const revisions = [1, 2, 3].map((main) => ({ main, events: UPDATES }));
-  const slice = new SliceCache(new ManualClock()).add({ from: 1, next: 4, revisions });
+  const slice = new SliceCache(new SimulatedClock()).add({ from: 1, next: 4, revisions });
   expect(encodeAll(slice)).toBeLessThan(KEPT_BYTES_MAX);
 });
 

@@ -1,11 +1,11 @@
 import type { etcdserverpb } from "@kvorum/api";
+import { SimulatedClock } from "@kvorum/base";
 import { onTestFinished, vi } from "vitest";
 import { watchLimits } from "../limits.ts";
 import { WatchHub } from "../watch-hub.ts";
 import type { WatchStream } from "../watch-stream.ts";
 import { FakeOutput } from "./fake-output.ts";
 import { FakeStore } from "./fake-store.ts";
-import { ManualClock } from "./manual-clock.ts";
 import { createRequest, testHeader } from "./requests.ts";
 
 export const PROGRESS_MS = 600_000;
@@ -19,7 +19,7 @@ export function useLongEventLog(): void {
 /** One stream of a hub over a fake store, on a clock that the test moves. */
 export class StreamHarness {
   readonly store = new FakeStore();
-  readonly clock = new ManualClock();
+  readonly clock = new SimulatedClock();
   readonly errors: unknown[] = [];
   readonly hub: WatchHub;
   readonly output = new FakeOutput();
@@ -50,7 +50,7 @@ export class StreamHarness {
   async settle(): Promise<number> {
     const { clock, store } = this;
     let reads = 0;
-    while (clock.hasSoon || store.reads.length > 0) {
+    while (clock.nextDueMs() === clock.nowMs() || store.reads.length > 0) {
       clock.runSoon();
       const read = store.reads.shift();
       if (read !== undefined) reads++;

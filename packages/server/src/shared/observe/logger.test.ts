@@ -1,22 +1,13 @@
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
-import { type Clock, SimulatedClock } from "@kvorum/base";
+import { SimulatedClock } from "@kvorum/base";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { beforeEach, describe, expect, it } from "vitest";
 import type { LoggingConfig } from "../config/config.ts";
 import { createLogger } from "./logger.ts";
 
 const START_MS = Date.UTC(2026, 10, 22, 6, 31, 24, 701);
-
-class TestClock implements Clock {
-  ms = 0;
-  wallMs = () => START_MS + this.ms;
-  nowMs = () => this.ms;
-  after = () => ({ clear() {} });
-  every = () => ({ clear() {} });
-  soon = () => {};
-}
 
 const JSON_TO_STDERR: LoggingConfig = {
   level: "info",
@@ -25,7 +16,7 @@ const JSON_TO_STDERR: LoggingConfig = {
   rotation: undefined,
 };
 
-function collect(config: Partial<LoggingConfig> = {}, clock = new TestClock()) {
+function collect(config: Partial<LoggingConfig> = {}, clock = new SimulatedClock(START_MS)) {
   const lines: string[] = [];
   const sink = { write: (line: string) => void lines.push(line), close: () => {} };
   const logger = createLogger({ config: { ...JSON_TO_STDERR, ...config }, clock, sink });
@@ -79,7 +70,7 @@ describe("a line of the log", () => {
     expect(lines).toHaveLength(102);
     logger.warn("another");
     expect(lines).toHaveLength(103);
-    clock.ms += 1000;
+    clock.advance(1000);
     logger.warn("slow");
     expect(lines).toHaveLength(104);
   });
@@ -99,11 +90,11 @@ describe("log files", () => {
     compress: false,
   };
 
-  function fill(config: Partial<LoggingConfig>, clock: TestClock, lines: number): void {
+  function fill(config: Partial<LoggingConfig>, clock: SimulatedClock, lines: number): void {
     const logger = createLogger({ config: { ...JSON_TO_STDERR, ...config }, clock });
     for (let i = 0; i < lines; i++) {
       logger.info("x".repeat(120));
-      clock.ms += 1500;
+      clock.advance(1500);
     }
     logger.close();
   }
@@ -114,7 +105,7 @@ describe("log files", () => {
     const config = { outputs: [path], format: "console" } as const;
     const logger = createLogger({
       config: { ...JSON_TO_STDERR, ...config },
-      clock: new TestClock(),
+      clock: new SimulatedClock(START_MS),
     });
     logger.warn("two\twords", { k: 1 });
     logger.info("bare");
@@ -126,7 +117,7 @@ describe("log files", () => {
 
   it("are rotated by size under lumberjack's names", () => {
     const path = join(directory, "a.log");
-    fill({ outputs: [path], rotation }, new TestClock(), 3);
+    fill({ outputs: [path], rotation }, new SimulatedClock(START_MS), 3);
     const names = readdirSync(directory).sort();
     expect(names).toHaveLength(3);
     expect(names).toContain("a.log");
@@ -140,7 +131,7 @@ describe("log files", () => {
     writeFileSync(join(directory, "a-keep.log"), "not a rotated file");
     fill(
       { outputs: [path], rotation: { ...rotation, maxBackups: 2, compress: true } },
-      new TestClock(),
+      new SimulatedClock(START_MS),
       5,
     );
     const rotated = () => readdirSync(directory).filter((name) => /^a-2026.*\.log/.test(name));
@@ -151,15 +142,15 @@ describe("log files", () => {
     );
     expect(readdirSync(directory)).toContain("a-keep.log");
     expect(readdirSync(directory)).not.toContain("a-2020-01-01T00-00-00.000.log");
-    const clock = new TestClock();
-    clock.ms = 10 * 86_400_000;
+    const clock = new SimulatedClock(START_MS);
+    clock.advance(10 * 86_400_000);
     fill({ outputs: [path], rotation: { ...rotation, maxAgeMs: 86_400_000 } }, clock, 2);
     expect(readdirSync(directory).filter((name) => name.endsWith(".gz"))).toHaveLength(0);
   });
 
   it("that can't be opened stop the start", () => {
     const config = { ...JSON_TO_STDERR, outputs: [join(directory, "none", "a.log")] };
-    expect(() => createLogger({ config, clock: new TestClock() })).toThrow(/ENOENT/);
+    expect(() => createLogger({ config, clock: new SimulatedClock(START_MS) })).toThrow(/ENOENT/);
   });
 });
 
