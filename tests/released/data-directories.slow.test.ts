@@ -38,6 +38,9 @@ test.each([
   ["6da7a84", "lmdb", 1],
   ["6da7a84", "leveldb", 1],
   ["6da7a84", "sqlite", 2],
+  ["b35481b", "lmdb", 1],
+  ["b35481b", "leveldb", 1],
+  ["b35481b", "sqlite", 2],
 ])("a directory of %s opens whole with %s, at version %i", async (commit, backend, version) => {
   const [engine] = backend.split("?");
   const dataDir = join(unpack(`${commit}-${engine}.tar.xz`), "old");
@@ -51,7 +54,7 @@ test.each([
   }
 });
 
-test.each(["5fba993", "909ba1b", "6da7a84"])(
+test.each(["5fba993", "909ba1b", "6da7a84", "b35481b"])(
   "an encrypted backup of %s is restored whole",
   async (commit) => {
     const backup = join(unpack(`${commit}-lmdb.backup.txz`), "backup");
