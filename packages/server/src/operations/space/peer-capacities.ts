@@ -16,7 +16,7 @@ import { diskLimits, spaceLimits } from "./limits.ts";
 
 export interface PeerCapacitiesOptions {
   readonly peers: () => readonly ClusterMember[];
-  /** Undefined if the peer does not respond; "untold" if it is etcd or an earlier release. */
+  /** Undefined if the peer does not respond; "untold" if it is etcd. */
   readonly capacityOf: (id: MemberId) => Promise<Capacity | "untold" | undefined>;
   readonly peerClient: Pick<PeerClient, "getMetrics">;
   /** Assumed for an etcd member whose own can't be read. Below 0 for none. */

@@ -138,6 +138,6 @@ export interface Capacity {
   readonly bytes: number;
   /** How many more bytes of writes its disk can take. */
   readonly spareDiskBytes: number;
-  /** Whether it has the compaction mode `space`. Kvorum 0.6.0 does not say so. */
+  /** Whether it has the compaction mode `space`. */
   readonly compactsForSpace: boolean;
 }

@@ -1,4 +1,4 @@
-// What `check cluster` concludes from the members' own reports. etcd and Kvorum 0.6.0 give none.
+// What `check cluster` concludes from the members' own reports. etcd gives none.
 import { restoreText } from "@kvorum/backup/restore-text";
 import { hexId } from "@kvorum/base";
 import type { Finding } from "./survey.ts";

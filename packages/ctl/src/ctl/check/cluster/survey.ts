@@ -30,7 +30,7 @@ export interface Finding {
   readonly status?: StatusResponse | undefined;
   /** Undefined for etcd, which doesn't name its engine. */
   readonly engine?: { readonly name: string; readonly settings: string } | undefined;
-  /** Undefined for etcd and for Kvorum 0.6.0. */
+  /** Undefined for etcd. */
   readonly selfCheck?: SelfCheckResponse | undefined;
 }
 

@@ -140,7 +140,7 @@ export class Sponsor implements PeerSponsor {
     const { member, cluster } = this.#options;
     const { name, joinToken } = member;
     // A load balancer may pass the request to another member than the one that the joiner has seen.
-    if (clusterId !== 0n && clusterId !== cluster.id)
+    if (clusterId !== cluster.id)
       return `${name} is of cluster ${hexId(cluster.id)}, not ${hexId(clusterId)}: correct --join`;
     if (!joinToken || !clusterToken || joinToken === clusterToken) return undefined;
     const tokens = `${goQuote(joinToken)}, and this member ${goQuote(clusterToken)}`;

@@ -123,6 +123,6 @@ export const TIMEOUT_HEADER = "X-Kvorum-Timeout-Ms";
 
 /**
  * On the response to GET /members: the member that responds. Its advertised URLs are in X-PeerURLs.
- * etcd and 0.6.0 send neither.
+ * etcd sends neither.
  */
 export const RESPONDER_HEADER = "X-Kvorum-Member-ID";
