@@ -18,7 +18,7 @@ import {
 import { eventually, TestCluster } from "./cluster.ts";
 import type { Program } from "./cluster-member.ts";
 import { whyNotMixed } from "./etcd-release.ts";
-import { findEtcd, findRestorer, startEtcd, startKvorum } from "./processes.ts";
+import { findEtcd, findRestorer, startEtcd, startKvorum, KVORUM } from "./processes.ts";
 import { auth, deleteRange, kv, lease, put, Rpc } from "./rpc.ts";
 import { S3_ENV } from "./s3-server.ts";
 
@@ -26,7 +26,6 @@ import { S3_ENV } from "./s3-server.ts";
 
 const seed = testSeed();
 
-const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const ENGINES = ["lmdb", "leveldb", "sqlite"];
 const OUTAGE_MS = 1000 * Number(process.env.KVORUM_BACKUP_OUTAGE_SECONDS ?? 4);
 const RESTORES = scaled(3);

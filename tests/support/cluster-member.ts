@@ -1,12 +1,11 @@
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import { startProcess, type TestProcess } from "@kvorum/base/testing";
+import { startProcess, type TestProcess, launchMember, SERVES_WITHIN_MS, untilServing } from "@kvorum/base/testing";
 import { NO_REPAIR } from "./no-repair.ts";
-import { serverEnv } from "./processes.ts";
+import { serverEnv, KVORUM } from "./processes.ts";
 import { Rpc } from "./rpc.ts";
 
-const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 
 /** What runs a member: a Kvorum node on an engine, or a real etcd. */
 export type Program =
@@ -88,10 +87,17 @@ export class ClusterMember {
   launch(bootstrap?: Bootstrap): void {
     this.#bootstrap = bootstrap ?? this.#bootstrap;
     if (this.isRunning) throw new Error(`${this.name} runs already`);
-    const { program } = this.spec;
-    const [command, ...first] =
-      program.kind === "kvorum" ? (program.command?.() ?? [KVORUM]) : [program.path];
-    this.#started = startProcess(command!, [...first, ...this.#args()], serverEnv());
+    const { program, name, dataDir, scheme, peerPort } = this.spec;
+    this.#started = launchMember({
+      command: program.kind === "kvorum" ? (program.command?.() ?? [KVORUM]) : [program.path],
+      name,
+      dataDir,
+      clientUrl: this.clientUrl,
+      peerUrl: `${scheme}://127.0.0.1:${peerPort}`,
+      advertisedPeerUrl: this.peerUrl,
+      args: this.#args(),
+      env: serverEnv(),
+    });
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -108,22 +114,13 @@ export class ClusterMember {
   }
 
   /** Resolves once a linearizable read is served. @throws Error with its log */
-  async serving(withinMs = 120_000): Promise<void> {
-    const ended = this.exited.then((code) => {
-      throw new Error(`it ended with ${code} before it served`);
-    });
-    try {
-      await Promise.race([this.rpc.untilServing(withinMs), ended]);
-    } catch (error) {
-      throw new Error(`${this.name} does not serve; its log ends with\n${this.log.slice(-6_000)}`, {
-        cause: error,
-      });
-    }
+  serving(withinMs = SERVES_WITHIN_MS): Promise<void> {
+    const process = { exited: this.exited, log: () => this.log };
+    return untilServing(process, this.rpc.untilServing(withinMs), this.name);
   }
 
   #args(): string[] {
     const { spec } = this;
-    const listenPeer = `${spec.scheme}://127.0.0.1:${spec.peerPort}`;
     const bootstrap = this.#bootstrap;
     const { program } = spec;
     // Another command may be an earlier release, which lacks the flag.
@@ -131,9 +128,7 @@ export class ClusterMember {
     return [
       ...(spec.program.kind === "kvorum" ? ["--backend", spec.program.engine] : []),
       ...(mayRepair ? [] : [NO_REPAIR]),
-      ...["--name", spec.name, "--data-dir", spec.dataDir, "--log-level", "info"],
-      ...["--listen-client-urls", this.clientUrl, "--advertise-client-urls", this.clientUrl],
-      ...["--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", this.peerUrl],
+      "--log-level=info",
       ...(bootstrap === undefined ? [] : argsOf(bootstrap)),
       ...spec.args,
     ];

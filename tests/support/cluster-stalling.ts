@@ -1,9 +1,8 @@
 import { fileURLToPath } from "node:url";
 import type { Program } from "./cluster-member.ts";
 import { NO_REPAIR } from "./no-repair.ts";
-import { serverEnv } from "./processes.ts";
+import { serverEnv, KVORUM } from "./processes.ts";
 
-const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 const LITTLE_MEMORY = new URL("little-memory.mjs", import.meta.url);
 
 /** A member on stalling-engine.mjs. With little memory, its write buffer takes 16 MiB, not 64. */

@@ -3,14 +3,14 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
-import { scratchDirectory, startProcess } from "@kvorum/base/testing";
+import { scratchDirectory, startProcess, launchSoleMember, reservePort, SERVES_WITHIN_MS, untilServing } from "@kvorum/base/testing";
 import { lastingPort } from "./cluster-ports.ts";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
 
 /** Servers as real processes on free loopback ports, ended by their own handle. */
 
-const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
+export const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
 
 const OPTIMIZE_LATE = fileURLToPath(new URL("optimize-late.cjs", import.meta.url));
 
@@ -96,50 +96,18 @@ export async function startEtcd(path: string, options: StartOptions = {}): Promi
 
 /** A real etcd or a Kvorum node, by the path of its executable, that may still be starting. */
 export async function launchServer(path: string, options: StartOptions): Promise<LaunchedServer> {
-  const port = options.port ?? (await lastingPort());
-  const peer = `http://127.0.0.1:${await lastingPort()}`;
-  const dataDir = options.dataDir ?? join(scratchDirectory("node"), "data");
-  const url = `http://127.0.0.1:${port}`;
-  const [program, ...first] = [...(options.through ?? []), path];
-  const { child, exited, log, stop } = startProcess(
-    program!,
-    [
-      ...first,
-      ...["--data-dir", dataDir, "--listen-client-urls", url, "--advertise-client-urls", url],
-      ...["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-      ...["--initial-cluster", `default=${peer}`],
-      ...(options.args ?? []),
-    ],
-    { ...serverEnv(), ETCDCTL_API: "3" },
-  );
-  const endpoint = `127.0.0.1:${port}`;
-  return {
-    serving: () => ready(endpoint, exited, log),
-    endpoint,
-    dataDir,
-    process: child,
-    log,
-    exited,
-    stop,
+  const { port, through = [], ...launch } = options;
+  const endpoint = `127.0.0.1:${port ?? (await reservePort())}`;
+  const member = await launchSoleMember({
+    ...launch,
+    command: [...through, path],
+    clientUrl: `http://${endpoint}`,
+    env: { ...serverEnv(), ETCDCTL_API: "3" },
+  });
+  const serving = async () => {
+    const rpc = new Rpc(endpoint, credentials.createInsecure());
+    await untilServing(member, rpc.untilServing(SERVES_WITHIN_MS)).finally(() => rpc.close());
   };
-}
-
-/** Generous, since a start that is only starved of CPU must not fail a test. */
-const READY_WITHIN_MS = 120_000;
-
-/** Resolves once a linearizable read is served; a server that ends first is an error. */
-async function ready(
-  endpoint: string,
-  exited: Promise<number | null>,
-  log: () => string,
-): Promise<void> {
-  const rpc = new Rpc(endpoint, credentials.createInsecure());
-  try {
-    const ended = exited.then((code) => {
-      throw new Error(`the server ended with ${code} before it served:\n${log()}`);
-    });
-    await Promise.race([rpc.untilServing(READY_WITHIN_MS), ended]);
-  } finally {
-    rpc.close();
-  }
+  const { dataDir, child, log, exited, stop } = member;
+  return { serving, endpoint, dataDir, process: child, log, exited, stop };
 }

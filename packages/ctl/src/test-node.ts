@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { reservePort, scratchDirectory, startProcess } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory, startProcess, launchSoleMember, SERVES_WITHIN_MS, untilServing } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 
 const SCRIPT = fileURLToPath(new URL("../../server/bin/kvorum.js", import.meta.url));
@@ -20,35 +20,21 @@ export interface TestNode {
  */
 export async function startTestNode(scheme: "http" | "https" = "http"): Promise<TestNode> {
   const directory = scratchDirectory("ctl");
-  const [clientPort, peerPort] = [await reservePort(), await reservePort()];
-  const clientUrl = `${scheme}://127.0.0.1:${clientPort}`;
-  const peerUrl = `http://127.0.0.1:${peerPort}`;
-  const flags = {
-    backend: "memory",
-    "data-dir": join(directory, "data"),
-    "listen-client-urls": clientUrl,
-    "advertise-client-urls": clientUrl,
-    "listen-peer-urls": peerUrl,
-    "initial-advertise-peer-urls": peerUrl,
-    "initial-cluster": `default=${peerUrl}`,
-    "log-level": "error",
-    "bcrypt-cost": "4",
-    "auto-tls": String(scheme === "https"),
-  };
-  const words = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  const node = startProcess(process.execPath, [SCRIPT, ...words]);
-  const endpoint = `127.0.0.1:${clientPort}`;
+  const endpoint = `127.0.0.1:${await reservePort()}`;
+  const node = await launchSoleMember({
+    command: [process.execPath, SCRIPT],
+    dataDir: join(directory, "data"),
+    clientUrl: `${scheme}://${endpoint}`,
+    args: ["--backend=memory", "--log-level=error", "--bcrypt-cost=4", `--auto-tls=${scheme === "https"}`],
+  });
   const stop = () => node.stop("SIGKILL");
   const client = new Client({
     endpoints: [endpoint],
     ...(scheme === "https" ? { tls: { insecureSkipVerify: true } } : {}),
   });
   try {
-    await client.kv.get("ready", { timeoutMs: 100_000 });
+    await untilServing(node, client.kv.get("ready", { timeoutMs: SERVES_WITHIN_MS }));
     return { endpoint, directory, stop };
-  } catch (cause) {
-    await stop();
-    throw new Error(`the node did not start: ${node.log()}`, { cause });
   } finally {
     client.close();
   }

@@ -1,4 +1,4 @@
-import { reserveUrl, startProcess, type TestProcess } from "@kvorum/base/testing";
+import { reserveUrl, startProcess, type TestProcess, startSoleMember } from "@kvorum/base/testing";
 
 export class RealEtcd {
   readonly #process: TestProcess;
@@ -15,29 +15,9 @@ export class RealEtcd {
     dataDir: string,
     flags: readonly string[] = [],
   ): Promise<RealEtcd> {
-    const url = await reserveUrl();
-    const peerUrl = await reserveUrl();
-    const started = startProcess(
-      command,
-      [
-        ...["--name", "s1", "--data-dir", dataDir, "--initial-cluster", `s1=${peerUrl}`],
-        ...["--listen-client-urls", url, "--advertise-client-urls", url],
-        ...["--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl],
-        ...flags,
-      ],
-      { PATH: process.env.PATH, HOME: process.env.HOME },
-    );
-    const etcd = new RealEtcd(started, url);
-    const { child, log } = started;
-    for (let attempt = 0; attempt < 600; attempt++) {
-      if (child.exitCode !== null || child.signalCode !== null)
-        throw new Error(`etcd ended:\n${log()}`);
-      const health = await fetch(`${url}/health`).catch(() => undefined);
-      if (health?.ok) return etcd;
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
-    await etcd.stop();
-    throw new Error(`etcd does not serve:\n${log()}`);
+    const env = { PATH: process.env.PATH, HOME: process.env.HOME };
+    const etcd = await startSoleMember({ command: [command], name: "s1", dataDir, args: flags, env });
+    return new RealEtcd(etcd, etcd.clientUrl);
   }
 
   async put(key: string, value: string): Promise<void> {

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { reserveUrl, scratchDirectory, startProcess, type TestProcess } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory, startProcess, type TestProcess, startSoleMember } from "@kvorum/base/testing";
 import { ask } from "./ask.ts";
 
 /** A cluster of one real member, in a process of its own, until `stop`. */
@@ -8,26 +8,10 @@ export class RealEtcd {
   readonly peerUrl: string;
   readonly #process: TestProcess;
 
-  private constructor(
-    path: string,
-    urls: { readonly client: string; readonly peer: string },
-    extra: Readonly<Record<string, string>>,
-  ) {
-    this.clientUrl = urls.client;
-    this.peerUrl = urls.peer;
-    const flags = {
-      name: "real",
-      "data-dir": join(scratchDirectory("peer-etcd"), "data"),
-      "listen-client-urls": urls.client,
-      "advertise-client-urls": urls.client,
-      "listen-peer-urls": urls.peer,
-      "initial-advertise-peer-urls": urls.peer,
-      "initial-cluster": `real=${urls.peer}`,
-      "log-level": "error",
-      ...extra,
-    };
-    const argv = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    this.#process = startProcess(path, argv);
+  private constructor(process: TestProcess & Record<"clientUrl" | "peerUrl", string>) {
+    this.clientUrl = process.clientUrl;
+    this.peerUrl = process.peerUrl;
+    this.#process = process;
   }
 
   /** @param extra flags without their dashes */
@@ -35,14 +19,9 @@ export class RealEtcd {
     path: string,
     extra: Readonly<Record<string, string>> = {},
   ): Promise<RealEtcd> {
-    const [client, peer] = await Promise.all([reserveUrl(), reserveUrl()]);
-    const etcd = new RealEtcd(path, { client: client!, peer: peer! }, extra);
-    for (let attempt = 0; ; attempt++) {
-      const health = await ask(`${etcd.clientUrl}/health`, {}).catch(() => undefined);
-      if (health?.status === 200) return etcd;
-      if (attempt > 600) throw new Error("etcd did not start");
-      await new Promise((resolve) => setTimeout(resolve, 100));
-    }
+    const flags = Object.entries({ "log-level": "error", ...extra });
+    const args = flags.map(([name, value]) => `--${name}=${value}`);
+    return new RealEtcd(await startSoleMember({ command: [path], name: "real", args }));
   }
 
   /** Calls the API through its JSON gateway. */
