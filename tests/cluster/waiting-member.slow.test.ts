@@ -1,7 +1,7 @@
+import { reservePort } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { ClusterMember } from "../support/cluster-member.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 
 /** What a member says of itself before it serves: to probes, to Prometheus and in its log. */
 
@@ -13,7 +13,7 @@ async function startAlone() {
     programs: Array(2).fill(kvorumOn("lmdb")),
     args: ["--election-timeout", "500"],
   });
-  const url = `http://127.0.0.1:${await lastingPort()}`;
+  const url = `http://127.0.0.1:${await reservePort()}`;
   const { spec, rpc } = cluster.at(0);
   rpc.close();
   const member = new ClusterMember({ ...spec, args: [...spec.args, "--listen-metrics-urls", url] });

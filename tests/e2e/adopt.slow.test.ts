@@ -3,11 +3,10 @@ import * as fs from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { eventually } from "../support/cluster.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import {
@@ -200,7 +199,7 @@ etcd37.test(
     const member = join(dataDir, "member");
     const gate = join(dataDir, "gate");
     fs.writeFileSync(gate, "");
-    const metrics = `http://127.0.0.1:${await lastingPort()}`;
+    const metrics = `http://127.0.0.1:${await reservePort()}`;
     const args = [ADOPT, "--listen-metrics-urls", metrics, "--log-level", "info"];
     const node = await launchKvorum(GATED, { dataDir, args });
     await eventually("progress", 60_000, async () =>

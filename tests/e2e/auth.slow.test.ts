@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { describe, expect, onTestFinished, vi } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
@@ -15,7 +15,6 @@ import {
   tlsArgs,
   whyNoCertificates,
 } from "../support/cluster-certificates.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 import {
   findEtcd,
   findOnPath,
@@ -148,7 +147,7 @@ testUnless(etcd === undefined || !hasCtl ? "no etcd and etcdctl on PATH" : undef
     await node.stop();
 
     const dataDirBack = join(directory, "etcd");
-    const peerBack = `http://127.0.0.1:${await lastingPort()}`;
+    const peerBack = `http://127.0.0.1:${await reservePort()}`;
     await run(
       findRestorer(etcd!),
       [

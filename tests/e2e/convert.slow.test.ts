@@ -6,12 +6,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { loadEngine } from "@kvorum/backends";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
 import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { diskEngines } from "../support/engines.ts";
 import { onceEach } from "../support/once-each.ts";
@@ -214,7 +213,7 @@ test("a long conversion reports to probes, systemd and the log; a signal cleans 
   systemd.on("data", (bytes) => states.push(String(bytes)));
 
   fs.writeFileSync(join(dataDir, "gate"), "");
-  const metrics = `http://127.0.0.1:${await lastingPort()}`;
+  const metrics = `http://127.0.0.1:${await reservePort()}`;
   const node = await launchKvorum(GATED, {
     dataDir,
     args: ["--listen-metrics-urls", metrics, "--log-level", "info"],

@@ -11,7 +11,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { BackendError, type Engine, loadEngine } from "@kvorum/backends";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client, compare, op } from "@kvorum/client";
 import { beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -24,7 +24,6 @@ import { type EmbedEngineOptions, startEmbedded } from "../../packages/server/sr
 import { repairLimits } from "../../packages/server/src/operations/repair/limits.ts";
 import { backupMetrics } from "../support/backup.ts";
 import { eventually } from "../support/cluster.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { deleteStore, flipValue, rollBackStore, storeOf } from "../support/store-damage.ts";
@@ -113,7 +112,7 @@ const evidence = () => readdirSync(inMember("")).filter((name) => name.startsWit
 const withBackup = { flags: { "backup-url": backupUrl } };
 
 beforeAll(async () => {
-  peerUrl = `http://127.0.0.1:${await lastingPort()}`;
+  peerUrl = `http://127.0.0.1:${await reservePort()}`;
   // On a busy machine, this limit would end the reopens before their number does.
   vi.spyOn(repairLimits, "reopeningMsMax", "get").mockReturnValue(DEADLINE_MS as never);
 });

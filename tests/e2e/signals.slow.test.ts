@@ -2,9 +2,9 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
+import { reservePort } from "@kvorum/base/testing";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signals.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { deleteRange, kv, put, Rpc, range } from "../support/rpc.ts";
 import { takenInTurn } from "../support/turns.ts";
@@ -139,11 +139,11 @@ test("kvorumctl releases its lock although npx doubles Ctrl-C", async ({ skip })
 });
 
 test("a signal ends a node that still waits for the other members", async () => {
-  const peer = `http://127.0.0.1:${await lastingPort()}`;
+  const peer = `http://127.0.0.1:${await reservePort()}`;
   const node = await launchKvorum("memory", {
     args: [
       ...["--log-level", "info", "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer],
-      ...["--initial-cluster", `default=${peer},absent=http://127.0.0.1:${await lastingPort()}`],
+      ...["--initial-cluster", `default=${peer},absent=http://127.0.0.1:${await reservePort()}`],
     ],
   });
   nodes.push(node);

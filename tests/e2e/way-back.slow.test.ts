@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { loadEngine } from "@kvorum/backends";
 import { type FileSystem, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock, nodeFileSystem } from "@kvorum/base/node";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { dataDirPaths } from "../../packages/server/src/data-dir/data-dir-paths.ts";
@@ -16,7 +16,6 @@ import {
 } from "../../packages/server/src/operations/adopt/testing/scenario.ts";
 import { recordingLogger } from "../../packages/server/src/shared/observe/testing/recording-logger.ts";
 import { eventually } from "../support/cluster.ts";
-import { lastingPort } from "../support/cluster-ports.ts";
 import { etcdOf } from "../support/etcd-adoption.ts";
 import { launchServer } from "../support/processes.ts";
 import { takenInTurn } from "../support/turns.ts";
@@ -33,7 +32,7 @@ const QUICK_ELECTION = ["--heartbeat-interval", "10", "--election-timeout", "100
 
 /** Nothing listens there: the other members are down. */
 const peerUrls: string[] = [];
-while (peerUrls.length < MEMBERS_MAX) peerUrls.push(`http://127.0.0.1:${await lastingPort()}`);
+while (peerUrls.length < MEMBERS_MAX) peerUrls.push(`http://127.0.0.1:${await reservePort()}`);
 
 interface Member {
   readonly dataDir: string;

@@ -12,9 +12,8 @@ import {
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { lastingPort } from "../support/cluster-ports.ts";
 import { enterConsole, startServedConsole } from "../support/served-console.ts";
 import {
   expectBuildNamed,
@@ -57,7 +56,7 @@ describe.skipIf(!isForHere)("the archive", () => {
   }, RELEASE_MAX_MS);
 
   test("serves and is asked without a Node on the path, also through a link", async () => {
-    const [client, peer] = [await lastingPort(), await lastingPort()].map(
+    const [client, peer] = [await reservePort(), await reservePort()].map(
       (port) => `127.0.0.1:${port}`,
     );
     const urls = [

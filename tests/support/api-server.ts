@@ -6,9 +6,8 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { owned, scratchDirectory } from "@kvorum/base/testing";
+import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { eventually } from "./cluster.ts";
-import { lastingPort } from "./cluster-ports.ts";
 import { findOnPath } from "./processes.ts";
 
 /** A real kube-apiserver on loopback, and its administrator's requests. */
@@ -32,7 +31,7 @@ export async function startApiServer(
   flags: readonly string[],
 ): Promise<ApiServer> {
   const directory = scratchDirectory("apiserver");
-  const [port, token] = [await lastingPort(), randomUUID()];
+  const [port, token] = [await reservePort(), randomUUID()];
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
   writeFileSync(join(directory, "sa.key"), privateKey.export({ type: "sec1", format: "pem" }));
   writeFileSync(join(directory, "tokens"), `${token},admin,1,system:masters\n`);

@@ -1,7 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { createPrng, type Prng } from "@kvorum/base";
 import { scaled, scratchDirectory, testSeed } from "@kvorum/base/testing";
@@ -18,7 +17,7 @@ import {
 import { eventually, TestCluster } from "./cluster.ts";
 import type { Program } from "./cluster-member.ts";
 import { whyNotMixed } from "./etcd-release.ts";
-import { findEtcd, findRestorer, startEtcd, startKvorum, KVORUM } from "./processes.ts";
+import { findEtcd, findRestorer, KVORUM, startEtcd, startKvorum } from "./processes.ts";
 import { auth, deleteRange, kv, lease, put, Rpc } from "./rpc.ts";
 import { S3_ENV } from "./s3-server.ts";
 

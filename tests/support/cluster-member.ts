@@ -1,11 +1,14 @@
 import { rmSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { type ChannelCredentials, credentials } from "@grpc/grpc-js";
-import { startProcess, type TestProcess, launchMember, SERVES_WITHIN_MS, untilServing } from "@kvorum/base/testing";
+import {
+  launchMember,
+  SERVES_WITHIN_MS,
+  type TestProcess,
+  untilServing,
+} from "@kvorum/base/testing";
 import { NO_REPAIR } from "./no-repair.ts";
-import { serverEnv, KVORUM } from "./processes.ts";
+import { KVORUM, serverEnv } from "./processes.ts";
 import { Rpc } from "./rpc.ts";
-
 
 /** What runs a member: a Kvorum node on an engine, or a real etcd. */
 export type Program =

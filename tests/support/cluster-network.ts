@@ -1,7 +1,7 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { nodeClock } from "@kvorum/base/node";
+import { reservePort } from "@kvorum/base/testing";
 import { DelayLine } from "../../bench/src/distance/delay-line.ts";
-import { lastingPort } from "./cluster-ports.ts";
 
 /** A member as the network tells it apart. */
 export interface NetworkPlace {
@@ -52,7 +52,7 @@ export class PeerNetwork {
 
   /** @returns the port of a new proxy before `peerPort` */
   async expose(peerPort: number): Promise<number> {
-    const port = await lastingPort();
+    const port = await reservePort();
     const server = createServer((outer) => this.#accept(port, peerPort, outer));
     await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
     this.#servers.push(server);

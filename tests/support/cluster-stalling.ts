@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import type { Program } from "./cluster-member.ts";
 import { NO_REPAIR } from "./no-repair.ts";
-import { serverEnv, KVORUM } from "./processes.ts";
+import { KVORUM, serverEnv } from "./processes.ts";
 
 const LITTLE_MEMORY = new URL("little-memory.mjs", import.meta.url);
 

@@ -1,10 +1,9 @@
 import { join } from "node:path";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { etcdserverpb } from "@kvorum/api";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { ClusterMember, type Program } from "./cluster-member.ts";
 import type { PeerNetwork } from "./cluster-network.ts";
-import { lastingPort } from "./cluster-ports.ts";
 import { kv, maintenance, range } from "./rpc.ts";
 
 /** Clusters of real processes on loopback ports, ended by their own handles. */
@@ -68,7 +67,7 @@ export class TestCluster {
   async make(program: Program): Promise<ClusterMember> {
     const { network, scheme = "http", channel, args = [] } = this.#options;
     const name = `infra${this.#made++}`;
-    const peerPort = await lastingPort();
+    const peerPort = await reservePort();
     const member = new ClusterMember({
       name,
       program,
@@ -77,7 +76,7 @@ export class TestCluster {
       peerPort,
       ...(channel === undefined ? {} : { channel }),
       dataDir: join(this.#directory, name),
-      clientPort: await lastingPort(),
+      clientPort: await reservePort(),
       advertisedPeerPort: network === undefined ? peerPort : await network.expose(peerPort),
     });
     this.members.push(member);

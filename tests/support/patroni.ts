@@ -4,8 +4,7 @@ import { chownSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { owned, scratchDirectory } from "@kvorum/base/testing";
-import { lastingPort } from "./cluster-ports.ts";
+import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { findOnPath } from "./processes.ts";
 
 /** A real Patroni with its PostgreSQL, on loopback. */
@@ -50,7 +49,7 @@ export function whyNoPatroni(): string | undefined {
 export async function startPatroni(name: string, etcd3: EtcdAccess): Promise<Patroni> {
   const directory = scratchDirectory("patroni");
   if (USER) chownSync(directory, USER.uid, USER.gid);
-  const [api, port] = [`127.0.0.1:${await lastingPort()}`, await lastingPort()];
+  const [api, port] = [`127.0.0.1:${await reservePort()}`, await reservePort()];
   const config = {
     scope: "kvorum",
     name,

@@ -3,14 +3,20 @@ import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { credentials } from "@grpc/grpc-js";
-import { scratchDirectory, startProcess, launchSoleMember, reservePort, SERVES_WITHIN_MS, untilServing } from "@kvorum/base/testing";
-import { lastingPort } from "./cluster-ports.ts";
+import {
+  launchSoleMember,
+  reservePort,
+  SERVES_WITHIN_MS,
+  untilServing,
+} from "@kvorum/base/testing";
 import { NO_REPAIR } from "./no-repair.ts";
 import { Rpc } from "./rpc.ts";
 
 /** Servers as real processes on free loopback ports, ended by their own handle. */
 
-export const KVORUM = fileURLToPath(new URL("../../packages/server/bin/kvorum.js", import.meta.url));
+export const KVORUM = fileURLToPath(
+  new URL("../../packages/server/bin/kvorum.js", import.meta.url),
+);
 
 const OPTIMIZE_LATE = fileURLToPath(new URL("optimize-late.cjs", import.meta.url));
 

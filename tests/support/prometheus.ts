@@ -4,10 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { owned, scratchDirectory } from "@kvorum/base/testing";
+import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
 import { parse, stringify } from "yaml";
 import { eventually } from "./cluster.ts";
-import { lastingPort } from "./cluster-ports.ts";
 import { findOnPath } from "./processes.ts";
 
 const packaged = (name: string) =>
@@ -64,7 +63,7 @@ export async function startPrometheus(job: object): Promise<Prometheus> {
     scrape_configs: [job],
   };
   writeFileSync(join(directory, "config.yaml"), stringify(config));
-  const address = `127.0.0.1:${await lastingPort()}`;
+  const address = `127.0.0.1:${await reservePort()}`;
   const args = [
     ...["--config.file=config.yaml", "--storage.tsdb.path=data"],
     `--web.listen-address=${address}`,

@@ -2,7 +2,13 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { reservePort, scratchDirectory, startProcess, launchSoleMember, SERVES_WITHIN_MS, untilServing } from "@kvorum/base/testing";
+import {
+  launchSoleMember,
+  reservePort,
+  SERVES_WITHIN_MS,
+  scratchDirectory,
+  untilServing,
+} from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 
 const SCRIPT = fileURLToPath(new URL("../../server/bin/kvorum.js", import.meta.url));
@@ -25,7 +31,12 @@ export async function startTestNode(scheme: "http" | "https" = "http"): Promise<
     command: [process.execPath, SCRIPT],
     dataDir: join(directory, "data"),
     clientUrl: `${scheme}://${endpoint}`,
-    args: ["--backend=memory", "--log-level=error", "--bcrypt-cost=4", `--auto-tls=${scheme === "https"}`],
+    args: [
+      "--backend=memory",
+      "--log-level=error",
+      "--bcrypt-cost=4",
+      `--auto-tls=${scheme === "https"}`,
+    ],
   });
   const stop = () => node.stop("SIGKILL");
   const client = new Client({

@@ -1,6 +1,12 @@
 export { FUZZ_TIMEOUT_MS, fuzz } from "./fuzz.ts";
 export { intoThreads } from "./into-threads.ts";
-export { launchMember, launchSoleMember, SERVES_WITHIN_MS, startSoleMember, untilServing } from "./launch-member.ts";
+export {
+  launchMember,
+  launchSoleMember,
+  SERVES_WITHIN_MS,
+  startSoleMember,
+  untilServing,
+} from "./launch-member.ts";
 export { type IntegerField, Mutator, varint } from "./mutator.ts";
 export { endChildren, owned, startProcess, type TestProcess } from "./processes.ts";
 export { reservePort, reserveUrl } from "./reserve-port.ts";

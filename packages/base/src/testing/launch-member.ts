@@ -24,7 +24,11 @@ export async function launchSoleMember(launch: MemberLaunch): Promise<TestProces
     clientUrl: launch.clientUrl ?? (await reserveUrl()),
     peerUrl: launch.peerUrl ?? (await reserveUrl()),
   };
-  const args = ["--initial-cluster", `${identity.name}=${identity.peerUrl}`, ...(launch.args ?? [])];
+  const args = [
+    "--initial-cluster",
+    `${identity.name}=${identity.peerUrl}`,
+    ...(launch.args ?? []),
+  ];
   return { ...launchMember({ ...launch, ...identity, args }), ...identity };
 }
 
@@ -65,7 +69,11 @@ export async function startSoleMember(launch: MemberLaunch): Promise<TestProcess
   const { child, clientUrl } = member;
   const healthy = async () => {
     const signal = AbortSignal.timeout(SERVES_WITHIN_MS);
-    const isHealthy = () => fetch(`${clientUrl}/health`, { signal }).then(({ ok }) => ok, () => false);
+    const isHealthy = () =>
+      fetch(`${clientUrl}/health`, { signal }).then(
+        ({ ok }) => ok,
+        () => false,
+      );
     while (!(await isHealthy())) {
       if (child.exitCode !== null || child.signalCode !== null) throw new Error("it has ended");
       await delay(50, undefined, { signal });

@@ -1,4 +1,4 @@
-import { reserveUrl, startProcess, type TestProcess, startSoleMember } from "@kvorum/base/testing";
+import { startSoleMember, type TestProcess } from "@kvorum/base/testing";
 
 export class RealEtcd {
   readonly #process: TestProcess;
@@ -16,7 +16,13 @@ export class RealEtcd {
     flags: readonly string[] = [],
   ): Promise<RealEtcd> {
     const env = { PATH: process.env.PATH, HOME: process.env.HOME };
-    const etcd = await startSoleMember({ command: [command], name: "s1", dataDir, args: flags, env });
+    const etcd = await startSoleMember({
+      command: [command],
+      name: "s1",
+      dataDir,
+      args: flags,
+      env,
+    });
     return new RealEtcd(etcd, etcd.clientUrl);
   }
 

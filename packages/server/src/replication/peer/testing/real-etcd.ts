@@ -1,5 +1,4 @@
-import { join } from "node:path";
-import { reserveUrl, scratchDirectory, startProcess, type TestProcess, startSoleMember } from "@kvorum/base/testing";
+import { startSoleMember, type TestProcess } from "@kvorum/base/testing";
 import { ask } from "./ask.ts";
 
 /** A cluster of one real member, in a process of its own, until `stop`. */

@@ -1,1 +1,0 @@
-export { reservePort as lastingPort } from "@kvorum/base/testing";
