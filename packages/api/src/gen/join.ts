@@ -27,7 +27,7 @@ export interface Empty {
   listedUrls: string[];
   /** The time since a member of a cluster last called it, or since it began to listen. */
   quietMs: number;
-  /** "address:port" of its end of this connection; empty on a Unix socket, and in 0.6.0. */
+  /** "address:port" of its end of this connection; empty on a Unix socket. */
   localAddress: string;
   /** Why it takes no part in founding an empty cluster; empty if it would. */
   objection: string;
@@ -55,7 +55,7 @@ export interface JoinRequest {
   learnersMax: number;
   /** Its --initial-cluster-token; empty if it was given none. */
   clusterToken: string;
-  /** The cluster that it means to join; 0 from 0.6.0. */
+  /** The cluster that it means to join. */
   clusterId: bigint;
 }
 

@@ -30,7 +30,7 @@ const ZSTD_LEVEL = -3;
 /** Bounds what a block's header can make the reader allocate before the payload has filled it. */
 const OUTPUT_CHUNK_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Backups of releases up to 0.6.0 have such blocks, and so do snapshots from members of 0.6.0. */
+/** Backups of releases up to 0.6.0 have such blocks. */
 const BROTLI: Decoder = { id: 1, decompress: decompressing("brotliDecompress") };
 
 const ZSTD: Codec = {

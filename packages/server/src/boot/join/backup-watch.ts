@@ -11,7 +11,7 @@ export interface BackupWatch {
   readonly objection: string | undefined;
   readonly sight: Sight;
   /** Begins a look at the target if one is due, and resolves when it ends or after a moment. */
-  look(): Promise<void>;
+  poll(): Promise<void>;
   /**
    * With --restore-from-backup, takes the next step of a restore, if the archive allows that: it
    * begins to stage the newest state, or takes the archive over. Call it only while this member may

@@ -95,7 +95,7 @@ export class ClusterSearch {
 
   async #tryStatic(): Promise<Step> {
     const { backup, cofounderUrls } = this.#parts;
-    await backup?.look();
+    await backup?.poll();
     if (cofounderUrls.length > 0) return this.#tryWithCofounders();
     // A sole member may have been given further members, which still have the data.
     const [caller] = this.#joiner.callers;
@@ -153,7 +153,7 @@ export class ClusterSearch {
     if (running.length > 0) return this.#askToJoin(running);
     const step = await this.#tryFounding(joinUrls, listed);
     // Every listed member looks, since the founder's share may be the one that is not mounted.
-    void this.#parts.backup?.look();
+    void this.#parts.backup?.poll();
     return step;
   }
 

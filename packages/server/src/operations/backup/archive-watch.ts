@@ -65,7 +65,7 @@ export class ArchiveWatch implements BackupWatch {
   #job: Promise<void> | undefined;
   #found: Found | undefined;
   #view = "";
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #polledMs = Number.NEGATIVE_INFINITY;
   #checkIntervalMs: number = limits.checkIntervalMsMin;
   /** The number of the owner record at the last look that has read it; 0 if there was none. */
   #signNumber: number | undefined;
@@ -92,20 +92,20 @@ export class ArchiveWatch implements BackupWatch {
     return { hasLooked: this.#found !== undefined, view: this.#view };
   }
 
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     const { clock } = this.#options;
     const { dueMs = 0 } = this.#plan ?? {};
-    const nextMs = this.#lookedMs + this.#checkIntervalMs;
-    const atMs = dueMs > this.#lookedMs ? Math.min(dueMs, nextMs) : nextMs;
+    const nextMs = this.#polledMs + this.#checkIntervalMs;
+    const atMs = dueMs > this.#polledMs ? Math.min(dueMs, nextMs) : nextMs;
     if (this.#job !== undefined || clock.nowMs() < atMs) return;
     this.#checkIntervalMs = Math.min(1.05 * this.#checkIntervalMs, limits.checkIntervalMsMax);
-    await Promise.race([this.#begin(() => this.#look()), pause(clock, joinTiming.retryMs)]);
+    await Promise.race([this.#begin(() => this.#poll()), pause(clock, joinTiming.retryMs)]);
   }
 
   async restore(): Promise<Staged | undefined> {
     const plan = this.#plan;
     if (this.#found?.kind !== "restorable" || plan === undefined) return undefined;
-    if (this.#job !== undefined || this.#lookedMs < plan.dueMs) return undefined;
+    if (this.#job !== undefined || this.#polledMs < plan.dueMs) return undefined;
     if (plan.staged !== undefined) return this.#takeOver(plan, plan.staged);
     this.#begin(() => this.#stage(plan));
     return undefined;
@@ -117,7 +117,7 @@ export class ArchiveWatch implements BackupWatch {
   }
 
   #isFresh(): boolean {
-    return this.#options.clock.nowMs() < this.#lookedMs + limits.freshMs;
+    return this.#options.clock.nowMs() < this.#polledMs + limits.freshMs;
   }
 
   /** A job throws only for a broken invariant. */
@@ -130,7 +130,7 @@ export class ArchiveWatch implements BackupWatch {
     return this.#job;
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const archive = this.#archives.looked.withSignal(this.#stopping.signal);
     const found = await this.#read(archive).catch((error: unknown): Found => {
       if (!(error instanceof BackupError)) this.#view = "";
@@ -138,7 +138,7 @@ export class ArchiveWatch implements BackupWatch {
       return { kind: "obstacle", reason: this.#explain(error) };
     });
     this.#found = found;
-    this.#lookedMs = this.#options.clock.nowMs();
+    this.#polledMs = this.#options.clock.nowMs();
     if (found.kind === "restorable" && !isSame(found.newest, this.#plan?.newest))
       this.#plan = this.#planFor(found.newest);
   }
@@ -192,7 +192,7 @@ export class ArchiveWatch implements BackupWatch {
       if (stillMs === 0) status = `${backup} is to be restored, unless another member has data`;
       else if (!hasGrown) status = `${backup} is to be restored, unless ${sign}`;
     }
-    return { newest, dueMs: this.#lookedMs + stillMs, failures: 0, status };
+    return { newest, dueMs: this.#polledMs + stillMs, failures: 0, status };
   }
 
   async #stage(plan: Plan): Promise<void> {
@@ -205,7 +205,7 @@ export class ArchiveWatch implements BackupWatch {
       const staging = { ...this.#options, ...this.#place, archive, signal: this.#stopping.signal };
       const staged = await stageRestore(staging, plan.newest);
       // The plan is replaced if the archive has grown meanwhile.
-      await this.#look();
+      await this.#poll();
       plan.staged = staged;
     } catch (error) {
       this.#failed(plan, error);
