@@ -3,7 +3,7 @@ import { assert, goDuration, messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { killGroup, Scratch, seedOf, startChild } from "../index.ts";
 import type { RuleInfo, RunnerInput, RunnerReport, RunnerResult } from "./runner.ts";
-import { conclusionOf, type Outcome, type Verdict } from "./verdict.ts";
+import { conclusionOf, type Outcome, ruleText, type Verdict } from "./verdict.ts";
 
 export interface CheckOptions {
   /** The engine, as `--backend` would name it. */
@@ -22,6 +22,8 @@ export interface CheckOptions {
   readonly signal?: AbortSignal;
   /** Called as each rule begins. `number` counts from 1. */
   readonly onRule?: (id: string, number: number, count: number) => void;
+  /** Called as each rule of the verdict ends, with its lines of the report. */
+  readonly onResult?: (text: string) => void;
 }
 
 /**
@@ -67,7 +69,7 @@ class Supervisor {
   }
 
   async run(): Promise<Verdict> {
-    const { only, guardsData, onRule } = this.#options;
+    const { only, guardsData, onRule, onResult } = this.#options;
     const loaded = await this.#runRunner(undefined);
     if (loaded.kind === "failure") throw new Error(loaded.reason);
     assert(loaded.kind === "rules", "a runner without a rule lists them");
@@ -80,18 +82,26 @@ class Supervisor {
       );
     }
     const guard = loaded.rules[0]!;
-    if (guardsData && !all.includes(guard)) this.#outcomes.set(guard, await this.#check(guard));
+    const shownIds = all.map(({ id }) => id);
+    const record = (rule: RuleInfo, outcome: Outcome): void => {
+      this.#outcomes.set(rule, outcome);
+      onResult?.(ruleText({ id: rule.id, text: rule.text, ...outcome }, this.#seed, shownIds));
+    };
+    if (guardsData && !all.includes(guard)) {
+      const outcome = await this.#check(guard);
+      if (outcome.status === "failed") record(guard, outcome);
+    }
     let begun = 0;
     const checkEach = async (queue: RuleInfo[]): Promise<void> => {
       for (let rule = queue.shift(); rule !== undefined; rule = queue.shift()) {
         if (this.#stopReason === undefined) onRule?.(rule.id, ++begun, all.length);
-        this.#outcomes.set(rule, await this.#check(rule));
+        record(rule, await this.#check(rule));
       }
     };
     await checkEach(all.filter((rule) => rule.isPrecondition));
     const others = all.filter((rule) => !rule.isPrecondition);
     await Promise.all(Array.from({ length: RUNNERS }, () => checkEach(others)));
-    if (this.#outcomes.get(guard)?.status === "failed" && !all.includes(guard)) all.unshift(guard);
+    if (this.#outcomes.has(guard) && !all.includes(guard)) all.unshift(guard);
     const rules = all.map((rule) => ({
       id: rule.id,
       text: rule.text,

@@ -36,23 +36,34 @@ export function conclusionOf(rules: readonly RuleResult[]): Verdict["verdict"] {
 
 const STATUS_COLUMNS = 13;
 
-export function verdictText({ engine, seed, verdict, rules, only }: Verdict): string {
-  const idColumns = Math.max(...rules.map(({ id }) => id.length)) + 2;
-  const indent = " ".repeat(STATUS_COLUMNS);
-  const lines = rules.flatMap((rule) => {
-    const status = rule.status === "failed" ? "FAILED" : rule.status;
-    const head = status.padEnd(STATUS_COLUMNS) + rule.id.padEnd(idColumns);
-    const notes = (rule.notes ?? []).map((note) => `${indent}note: ${note}`);
-    if (rule.status === "passed") return [head + rule.text, ...notes];
-    if (rule.status === "not checked") return [head + rule.reason, ...notes];
-    const details = [
-      `check: ${rule.check}`,
-      ...rule.reason.split("\n"),
-      `likely cause: ${rule.likelyCause}`,
-      `repeat with --only ${rule.id} --seed ${seed}`,
-    ];
-    return [head + rule.text, ...details.map((line) => indent + line)];
-  });
+/** The lines for one rule. @param ids those of all rules in the report, to align its columns */
+export function ruleText(rule: RuleResult, seed: number, ids: readonly string[]): string {
+  const idColumns = Math.max(rule.id.length, ...ids.map((id) => id.length)) + 2;
+  const status = rule.status === "failed" ? "FAILED" : rule.status;
+  const head = status.padEnd(STATUS_COLUMNS) + rule.id.padEnd(idColumns);
+  const details =
+    rule.status === "failed"
+      ? [
+          `check: ${rule.check}`,
+          ...rule.reason.split("\n"),
+          `likely cause: ${rule.likelyCause}`,
+          `repeat with --only ${rule.id} --seed ${seed}`,
+        ]
+      : (rule.notes ?? []).map((note) => `note: ${note}`);
+  return [
+    head + (rule.status === "not checked" ? rule.reason : rule.text),
+    ...details.map((line) => " ".repeat(STATUS_COLUMNS) + line),
+  ].join("\n");
+}
+
+export function verdictText(verdict: Verdict): string {
+  const { rules, seed } = verdict;
+  const ids = rules.map(({ id }) => id);
+  return [...rules.map((rule) => ruleText(rule, seed, ids)), conclusionText(verdict)].join("\n");
+}
+
+/** What follows the rules' lines. */
+export function conclusionText({ engine, seed, verdict, rules, only }: Verdict): string {
   const idsOf = (status: Outcome["status"]) =>
     rules.filter((rule) => rule.status === status).map(({ id }) => id);
   const failed = idsOf("failed");
@@ -70,5 +81,5 @@ export function verdictText({ engine, seed, verdict, rules, only }: Verdict): st
       ? [`Durability was not checked: ${durability.reason}.`]
       : [];
   if (only !== undefined) warning.unshift("The rules that --only leaves out were not checked.");
-  return [...lines, "", ...warning, `${conclusion} (${counts}).`].join("\n");
+  return ["", ...warning, `${conclusion} (${counts}).`].join("\n");
 }

@@ -121,6 +121,20 @@ test("an engine that hangs fails the rule, and ends the check", async () => {
   expect(rules).toMatchObject([hung, hung, { status: "not checked" }]);
 });
 
+test("a run that is cut off has printed the rules that it had checked", async () => {
+  const directory = scratch();
+  const args = ["check-engine", writeMutant(directory, []), "--only=new-store,member-kill"];
+  const child = spawn(process.execPath, [KVORUMUTL, ...args, `--scratch-dir=${directory}`]);
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let out = "";
+  child.stdout.on("data", (chunk) => {
+    out += chunk;
+    child.kill("SIGINT");
+  });
+  await once(child, "close");
+  expect(out).toMatch(/^passed +new-store .*\n$/);
+});
+
 test.each([
   [[], 128, "expects one engine"],
   [["lmdb", "--seed", "1.5"], 128, "--seed 1.5: give a whole number"],

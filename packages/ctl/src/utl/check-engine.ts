@@ -1,12 +1,12 @@
 import { tmpdir } from "node:os";
-import { type Verdict, verdictText } from "@kvorum/conformance/verdict";
+import { conclusionText, type Verdict } from "@kvorum/conformance/verdict";
 import { badArguments, CtlError, failure } from "../cli/ctl-error.ts";
 import { flag } from "../cli/flags.ts";
 import type { Io } from "../cli/io.ts";
 import { formatOf, utlVerb } from "./context.ts";
 
 const FORMATS: Readonly<Record<string, (verdict: Verdict) => string>> = {
-  simple: verdictText,
+  simple: conclusionText,
   json: (verdict) => JSON.stringify(verdict),
 };
 
@@ -55,6 +55,11 @@ export const checkEngine = utlVerb({
         stepTimeoutMs: flags["step-timeout"],
         signal: stop.signal,
         onRule: (id, number, count) => showProgress(io, `checking ${number}/${count}: ${id}`),
+        onResult(text) {
+          if (io.stderr.isTerminal) showProgress(io, "");
+          // Beside JSON, a run that is cut off still leaves its results so far.
+          (format === conclusionText ? io.stdout : io.stderr).write(`${text}\n`);
+        },
       });
     } catch (cause) {
       if (cause === stop.signal.reason) throw new CtlError("interrupted", "context canceled");
