@@ -45,7 +45,6 @@ export { fitsReserve } from "./scheduling/reserve.ts";
 export { Semaphore, type Waiter, waiterOf } from "./scheduling/semaphore.ts";
 export { TimeBudget } from "./scheduling/time-budget.ts";
 export { forEachInSlices, pause, turn } from "./scheduling/turn.ts";
-export { SeenHistory } from "./seen-history.ts";
 export { SECTOR_BYTES } from "./sim/memory-file-node.ts";
 export { type CrashMode, type Fault, MemoryFileSystem } from "./sim/memory-file-system.ts";
 export { SimulatedClock } from "./sim/simulated-clock.ts";

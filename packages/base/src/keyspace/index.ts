@@ -1,4 +1,4 @@
-// Work on whole prefixes without IO, shared by the server, kvorumctl and the browser.
+// Work on keys and their history without IO, shared by the server, the clients and the browser.
 
 // The target of a revert. A browser can't load the package's main entry, which has it too.
 export { parseTime } from "../text/parse-time.ts";
@@ -13,6 +13,7 @@ export {
   type RevertStore,
   type RevertWrite,
 } from "./revert.ts";
+export { SeenHistory } from "./seen-history.ts";
 export { type Slowed, sumSlowed } from "./slowed-sum.ts";
 export {
   BYTES_PER_REQUEST,

@@ -1,5 +1,6 @@
 import { apiError, apiErrorName, apiErrorText, etcdserverpb } from "@kvorum/api";
-import { Fifo, SeenHistory, type Timer } from "@kvorum/base";
+import { Fifo, type Timer } from "@kvorum/base";
+import { SeenHistory } from "@kvorum/base/keyspace";
 import { Status } from "@kvorum/grpc/wire";
 import { ClientError, closedError, statusError } from "../client-error.ts";
 import { limits } from "../limits.ts";

@@ -1,4 +1,5 @@
-import type { Clock, SeenHistory } from "@kvorum/base";
+import type { Clock } from "@kvorum/base";
+import type { SeenHistory } from "@kvorum/base/keyspace";
 import { signal } from "@preact/signals";
 import type { SummaryResponse } from "../host-api.ts";
 import { CallError, Code, callErrorOf } from "./call-error.ts";

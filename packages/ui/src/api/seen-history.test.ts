@@ -1,4 +1,5 @@
-import { SeenHistory, SimulatedClock } from "@kvorum/base";
+import { SimulatedClock } from "@kvorum/base";
+import { SeenHistory } from "@kvorum/base/keyspace";
 import { afterEach, expect, test, vi } from "vitest";
 import { Gateway } from "./gateway.ts";
 import { HISTORY_HEADER, isHistoryChanged } from "./seen-history.ts";

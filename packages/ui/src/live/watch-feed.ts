@@ -1,4 +1,5 @@
-import { type Clock, SeenHistory } from "@kvorum/base";
+import type { Clock } from "@kvorum/base";
+import { SeenHistory } from "@kvorum/base/keyspace";
 import { AT_LIMIT } from "../api/advice.ts";
 import { type Bytes, bytesToBase64 } from "../api/bytes.ts";
 import { type CallError, Code, callErrorOf } from "../api/call-error.ts";
