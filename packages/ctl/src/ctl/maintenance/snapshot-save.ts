@@ -1,3 +1,4 @@
+import { setFlagsFromString } from "node:v8";
 import { apiErrorText } from "@kvorum/api";
 import { goDuration, humanBytes, messageOf, progressLines } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
@@ -13,6 +14,8 @@ import { type CtlContext, ctlVerb } from "../context.ts";
 /** A db file has whole sectors, so its SHA-256 at the end shows in the length. */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
+/** A shorter transfer leaves V8's flags alone, since the command's code cache depends on them. */
+const LONG_TRANSFER_BYTES = 512 * 1024 ** 2;
 /** The refusals of a member that can't catch up with its cluster. */
 const CUT_OFF = ["noLeader", "timeout"] as const;
 
@@ -99,10 +102,20 @@ async function* fetched(
   for await (const chunk of chunks) {
     transfer.version ||= chunk.version;
     yield chunk.blob;
+    const wasShort = transfer.sizeBytes < LONG_TRANSFER_BYTES;
     transfer.sizeBytes += chunk.blob.length;
+    if (wasShort && transfer.sizeBytes >= LONG_TRANSFER_BYTES) collectGarbageRarely();
     bar.update(transfer.sizeBytes, transfer.sizeBytes + Number(chunk.remainingBytes));
   }
   if (transfer.sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
     throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${transfer.sizeBytes}]`);
   }
+}
+
+/**
+ * V8 counts the received buffers against this command's small heap, and would collect all of it
+ * several times a second. That doubled the command's CPU time.
+ */
+function collectGarbageRarely(): void {
+  setFlagsFromString("--heap-growing-percent=1000");
 }
