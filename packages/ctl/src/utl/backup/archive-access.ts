@@ -38,7 +38,7 @@ const RETRY_LINE_MS = 1_000;
 
 /** The file in a working directory that is locked while its command runs. */
 const CLAIM = "claim";
-const WORKSPACE_CONTENT = /^(store\d+|snapshot\.db(\.part)?)$/;
+const WORKSPACE_CONTENT = /^(store\d+|checkpoint-store\d+\..*|snapshot\.db(\.part)?)$/;
 
 /** Runs `work` on the archive that the only argument names. @throws CtlError */
 export async function withArchive<Result>(
@@ -122,7 +122,11 @@ export async function withWorkspace<Result>(
   let stores = 0;
   const openReplica: Workspace["openReplica"] = (manifest, content) => {
     const place = { fs: nodeFileSystem, directory: join(directory, `store${++stores}`) };
-    return OfflineStore.open({ ...place, engine, clock: nodeClock }, manifest, content);
+    return OfflineStore.open(
+      { ...place, engine, clock: nodeClock, hasCheckpoint: true },
+      manifest,
+      content,
+    );
   };
   // The stores are not encrypted. A second signal or a crash would skip the orderly removal.
   const removeAtOnce = (): void => {

@@ -7,7 +7,7 @@ import { fileEngine } from "../../operations/convert/testing/file-engine.ts";
 import { watched } from "../../operations/convert/testing/watched.ts";
 import { closeDisk, openDisk, openMemberDataDir } from "../open-disk.ts";
 import { bootOptions } from "../testing/boot-options.ts";
-import { placeRestored, stagedPath } from "./place-restored.ts";
+import { placeRestored, stagedPath, stagedStorePath } from "./place-restored.ts";
 
 const SELF = { id: 7n, name: "default", peerUrls: ["http://a"], isLearner: false, clientUrls: [] };
 const CLUSTER: NewCluster = { id: 9n, self: SELF.id, members: [SELF] };
@@ -38,7 +38,7 @@ test.each<CrashMode>(["keep", "drop", "tear"])(
       const fs = new MemoryFileSystem({ seed: step, hasJournal: false });
       const options = optionsOf(fs);
       await using dataDir = await openMemberDataDir(options);
-      const store = await options.engine.open({ directory: stagedPath(dataDir) });
+      const store = await options.engine.open({ directory: stagedStorePath(dataDir) });
       await store.commit([...foundingPuts(CLUSTER, undefined), RECORD]);
       let next: FileSystem | undefined;
       let steps = 0;

@@ -7,8 +7,10 @@
 // engine that is not persistent it is a snapshot file, from which each start rebuilds the store.
 // Until the WAL exists the member is empty, and after a kill it looks for its cluster anew.
 import { join } from "node:path";
-import type { FileSystem, LogIndex } from "@kvorum/base";
+import { type FileSystem, type LogIndex, removeIfPresent } from "@kvorum/base";
+import { INDEX_ENDING, TOMBSTONES_ENDING } from "@kvorum/mvcc";
 import {
+  checkpointPath,
   type DataDirPaths,
   FILES_OF_HISTORY,
   memberPath,
@@ -34,22 +36,36 @@ interface Restored extends Staged {
   readonly wallMs: number;
 }
 
-/** Where the state waits, as a store's directory or as a snapshot file. Each start removes it. */
+/**
+ * Where the state waits: a directory with a store and its index checkpoint, or a snapshot file. Each
+ * start removes it.
+ */
 export function stagedPath({ snapDirectory }: DataDirPaths): string {
   return join(snapDirectory, `${SNAP_FILES.replay}restored`);
+}
+
+export function stagedStorePath(dataDir: DataDirPaths): string {
+  return join(stagedPath(dataDir), "store");
 }
 
 export async function placeRestored(location: Location, restored: Restored): Promise<void> {
   const { fs, dataDir } = location;
   const { cluster, revision, index, founderUrls, wallMs } = restored;
   await removeRestored(location);
-  for (const name of FILES_OF_HISTORY) await removeIfThere(fs, join(dataDir.memberDirectory, name));
+  for (const name of FILES_OF_HISTORY)
+    await removeIfPresent(fs, join(dataDir.memberDirectory, name), { recursive: true });
   await writeJumpMark(location, { restoredRevision: revision, restoredAtMs: wallMs, index });
   if (founderUrls.length > 0) await writeJoinNote(location, { founderUrls });
   const staged = stagedPath(dataDir);
   if ((await fs.stat(staged))?.isDirectory) {
     const store = restoredStore(location, index);
-    await fs.rename(staged, store.directory);
+    const built = stagedStorePath(dataDir);
+    for (const ending of [INDEX_ENDING, TOMBSTONES_ENDING]) {
+      const from = checkpointPath(built) + ending;
+      if (await fs.stat(from)) await fs.rename(from, checkpointPath(store.directory) + ending);
+    }
+    await fs.rename(built, store.directory);
+    await fs.remove(staged, { recursive: true });
     await store.markComplete();
   } else {
     await fs.rename(staged, receivedDatabasePath(dataDir, index));
@@ -60,7 +76,7 @@ export async function placeRestored(location: Location, restored: Restored): Pro
 
 /** Removes what a restore has left. The member must have no WAL. */
 export async function abandonRestore(location: Location): Promise<void> {
-  await removeIfThere(location.fs, stagedPath(location.dataDir));
+  await removeIfPresent(location.fs, stagedPath(location.dataDir), { recursive: true });
   await removeRestored(location);
 }
 
@@ -73,14 +89,10 @@ async function removeRestored(location: Location): Promise<void> {
   const mark = memberPath(dataDir, "jumping");
   if ((await fs.stat(mark)) === undefined) return;
   const { index = 1 } = await readJumpMark(location);
-  await removeIfThere(fs, receivedDatabasePath(dataDir, index));
+  await removeIfPresent(fs, receivedDatabasePath(dataDir, index), { recursive: true });
   await restoredStore(location, index).abandon();
   // Without the mark, a start would take that store for the member's data.
   await fs.syncDirectory(dataDir.memberDirectory);
   await fs.remove(mark);
   await fs.syncDirectory(dataDir.memberDirectory);
-}
-
-async function removeIfThere(fs: FileSystem, path: string): Promise<void> {
-  if ((await fs.stat(path)) !== undefined) await fs.remove(path, { recursive: true });
 }

@@ -178,7 +178,11 @@ async function buildFrom(
     reserve.guardChunks(content, () => signal?.throwIfAborted());
   const open = async (directory: string) => {
     const openReplica: OpenReplica<OfflineStore> = (manifest, content) =>
-      OfflineStore.open({ engine, fs, clock, directory }, manifest, admitted(content));
+      OfflineStore.open(
+        { engine, fs, clock, directory, hasCheckpoint: true },
+        manifest,
+        admitted(content),
+      );
     const replay = await Replay.open(
       {
         archive,

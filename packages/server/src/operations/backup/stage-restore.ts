@@ -9,7 +9,7 @@ import {
   type TakeOver,
 } from "@kvorum/backup";
 import { hexId, removeIfPresent, writeGathered } from "@kvorum/base";
-import { stagedPath } from "../../boot/join/place-restored.ts";
+import { stagedPath, stagedStorePath } from "../../boot/join/place-restored.ts";
 import type { MemberOptions } from "../../boot/member-options.ts";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { GrowingFile } from "../../data-dir/snapshot/growing-file.ts";
@@ -39,10 +39,14 @@ export async function stageRestore(staging: Staging, newest: Newest): Promise<Ta
   const { fs, clock, engine, logger, archive, dataDir, cluster, signal } = staging;
   const { persistent } = engine.capabilities;
   const path = stagedPath(dataDir);
-  const directory = persistent ? path : `${path}-store`;
+  const directory = persistent ? stagedStorePath(dataDir) : `${path}-store`;
   await removeIfPresent(fs, path, { recursive: true });
   const openReplica: OpenReplica<OfflineStore> = (manifest, content) =>
-    OfflineStore.open({ engine, fs, clock, directory }, manifest, content);
+    OfflineStore.open(
+      { engine, fs, clock, directory, hasCheckpoint: persistent },
+      manifest,
+      content,
+    );
   const { replica, timeMs: stateTimeMs = null } = await restore({
     archive: archive.withSignal(signal),
     openReplica,

@@ -33,6 +33,7 @@ import { createServerHistograms } from "../../shared/observe/server-histograms.t
 import { Applier, isRefusal } from "../../state-machine/apply/applier.ts";
 import { Quota } from "../../state-machine/quota.ts";
 import { type OpenedStore, openStore } from "../../state-machine/store/open-store.ts";
+import { openerOfRecords } from "../../state-machine/store/received-stores.ts";
 import type { StoreSettings } from "../../state-machine/store/store-settings.ts";
 import { replayLimits } from "./limits.ts";
 
@@ -46,7 +47,10 @@ export interface OfflineStoreOptions {
   readonly logged?: { readonly history: AppliedHistory; readonly commit: LogIndex };
   /** For `applyLogged`: the members' --max-learners. Absent: no learner is refused. */
   readonly learnersMax?: number | undefined;
-  /** Uses and maintains the index checkpoint beside `directory`, as a member does. */
+  /**
+   * Uses and maintains the index checkpoint beside `directory`, as a member does. A base is then not
+   * read again after it has been loaded. The caller removes the checkpoint.
+   */
   readonly hasCheckpoint?: boolean;
 }
 
@@ -116,11 +120,14 @@ export class OfflineStore implements Replica {
     await fs.makeDirectory(directory);
     const parts = content[Symbol.asyncIterator]();
     try {
+      const source = byteSourceOf(parts, "the base");
       const importing = { takesCompressed: false, onBlock: ignore };
-      const backend = await fillStore(engine, {
-        directory,
-        fill: (importer) => importRecords(byteSourceOf(parts, "the base"), importer, importing),
-      });
+      const backend = options.hasCheckpoint
+        ? await openerOfRecords(source, { fs, engine })(directory)
+        : await fillStore(engine, {
+            directory,
+            fill: (importer) => importRecords(source, importer, importing),
+          });
       return await OfflineStore.over(options, manifest, backend);
     } catch (error) {
       await parts.return?.();

@@ -1,5 +1,5 @@
 import { basename } from "node:path";
-import type { FastEngine } from "@kvorum/backends";
+import type { FastEngine, OpenOptions } from "@kvorum/backends";
 import type { ByteSource, RecordBlock } from "@kvorum/backends/recordstream";
 import { type LogIndex, messageOf } from "@kvorum/base";
 import { storeName } from "../../data-dir/data-dir-paths.ts";
@@ -173,7 +173,7 @@ type OpenContent = StoreContent["open"];
 /** Fills a new store from a record stream, and writes its index checkpoint if it is large. */
 export function openerOfRecords(
   source: ByteSource,
-  { fs, engine, warn }: Omit<InstallContext, "dataDir">,
+  { fs, engine, warn }: Pick<InstallContext, "fs" | "engine"> & Pick<OpenOptions, "warn">,
   onBlock?: (block: RecordBlock) => void,
 ): OpenContent {
   const { takesCompressed }: FastEngine = engine;
