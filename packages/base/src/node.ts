@@ -4,6 +4,7 @@ export { nodeClock, TIMER_MS_MAX } from "./node/clock.ts";
 export { limitDial, sharedLookup } from "./node/dial.ts";
 export { nodeFileSystem } from "./node/file-system.ts";
 export { freeBytesAt } from "./node/free-bytes.ts";
+export { garbageCollector } from "./node/garbage-collector.ts";
 export { withoutPreloads } from "./node/host-flags.ts";
 export {
   type FileHandle,

@@ -1,7 +1,6 @@
-import { setFlagsFromString } from "node:v8";
 import { apiErrorText } from "@kvorum/api";
 import { goDuration, humanBytes, messageOf, progressLines } from "@kvorum/base";
-import { nodeClock } from "@kvorum/base/node";
+import { garbageCollector, nodeClock } from "@kvorum/base/node";
 import { ProgressBar } from "@kvorum/base/progress";
 import type { SnapshotChunk } from "@kvorum/client";
 import { badArguments, CtlError, failure } from "../../cli/ctl-error.ts";
@@ -14,8 +13,11 @@ import { type CtlContext, ctlVerb } from "../context.ts";
 /** A db file has whole sectors, so its SHA-256 at the end shows in the length. */
 const SECTOR_BYTES = 512;
 const HASH_BYTES = 32;
-/** A shorter transfer leaves V8's flags alone, since the command's code cache depends on them. */
-const LONG_TRANSFER_BYTES = 512 * 1024 ** 2;
+/**
+ * A long transfer frees its received buffers after each `everyBytes`. Otherwise they make V8 collect
+ * the whole heap several times a second, which takes more CPU time than the transfer.
+ */
+const YOUNG_COLLECTION = { fromBytes: 512 * 1024 ** 2, everyBytes: 8 * 1024 ** 2 } as const;
 /** The refusals of a member that can't catch up with its cluster. */
 const CUT_OFF = ["noLeader", "timeout"] as const;
 
@@ -99,23 +101,20 @@ async function* fetched(
     logLine(io, "info", "snapshot in progress", fields),
   );
   using bar = new ProgressBar(io.stderr, "snapshot", { lines });
+  let collect: NodeJS.GCFunction | undefined;
+  let collectAtBytes: number = YOUNG_COLLECTION.fromBytes;
   for await (const chunk of chunks) {
     transfer.version ||= chunk.version;
     yield chunk.blob;
-    const wasShort = transfer.sizeBytes < LONG_TRANSFER_BYTES;
     transfer.sizeBytes += chunk.blob.length;
-    if (wasShort && transfer.sizeBytes >= LONG_TRANSFER_BYTES) collectGarbageRarely();
+    if (transfer.sizeBytes >= collectAtBytes) {
+      collectAtBytes += YOUNG_COLLECTION.everyBytes;
+      collect ??= garbageCollector();
+      collect({ type: "minor" });
+    }
     bar.update(transfer.sizeBytes, transfer.sizeBytes + Number(chunk.remainingBytes));
   }
   if (transfer.sizeBytes % SECTOR_BYTES !== HASH_BYTES) {
     throw new CtlError("interrupted", `sha256 checksum not found [bytes: ${transfer.sizeBytes}]`);
   }
-}
-
-/**
- * V8 counts the received buffers against this command's small heap, and would collect all of it
- * several times a second. That doubled the command's CPU time.
- */
-function collectGarbageRarely(): void {
-  setFlagsFromString("--heap-growing-percent=1000");
 }

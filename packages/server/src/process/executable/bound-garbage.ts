@@ -1,6 +1,6 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
 import type { Clock } from "@kvorum/base";
+import { garbageCollector } from "@kvorum/base/node";
 import { residentBytes } from "../../shared/observe/process-metrics.ts";
 
 /** How often the heap is looked at until it is large. */
@@ -38,12 +38,7 @@ export function boundGarbage(clock: Clock, memoryLimitBytes: number): void {
 
 /** Collects all garbage, unless the heap is so large that it would hold up everything for long. */
 export function collectSmallHeap(): void {
-  if (getHeapStatistics().used_heap_size < LARGE_HEAP_BYTES) collector()();
-}
-
-function collector(): () => void {
-  setFlagsFromString("--expose-gc");
-  return runInNewContext("gc");
+  if (getHeapStatistics().used_heap_size < LARGE_HEAP_BYTES) garbageCollector()();
 }
 
 /**
@@ -51,7 +46,7 @@ function collector(): () => void {
  * responses would stay until the heap has grown.
  */
 function collectWhenScarce(clock: Clock, memoryLimitBytes: number): void {
-  const collect = collector();
+  const collect = garbageCollector();
   let collectedMs = clock.nowMs() - COLLECT_INTERVAL_MS;
   clock.every(SCARCE_CHECK_INTERVAL_MS, () => {
     if ((residentBytes() ?? 0) < memoryLimitBytes * SCARCE_SHARE) return;
