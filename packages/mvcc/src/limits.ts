@@ -92,8 +92,11 @@ export const limits = {
    * search takes about as long as copying this much.
    */
   cheapRecordBytes: 1_024,
-  /** The fraction for the latest commits. The remainder caches records read by revision. */
-  recentShare: 1 / 8,
+  /**
+   * The fraction for the latest commits. The remainder caches records read by revision. Source: an
+   * eighth took 5 MiB more under watched writes, and saved no CPU time.
+   */
+  recentShare: 1 / 64,
   /**
    * The part of `recentShare` used while no watcher needs more: enough for a watch that follows a
    * list.

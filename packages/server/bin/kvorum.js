@@ -11,6 +11,8 @@ kill -HUP $$
 # All threads share one malloc arena. With one for each, a third of a busy member's memory was lost to
 # fragmentation.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX:-1}"
+# The CRC library brings mimalloc, which would take a huge page of 2 MiB.
+export MIMALLOC_ALLOW_THP="${MIMALLOC_ALLOW_THP:-0}"
 # V8's four background threads compete with the event loop on a machine with few cores. With 0, Node
 # starts one thread fewer than there are cores.
 threads=

@@ -50,6 +50,7 @@ const KVORUMUTL = fileURLToPath(
 export const MEMBER_FLAGS = ["--max-semi-space-size=8", "--initial-old-space-size=128"];
 export const MEMBER_ENV = {
   MALLOC_ARENA_MAX: "1",
+  MIMALLOC_ALLOW_THP: "0",
   MALLOC_MMAP_THRESHOLD_: "1048576",
   MALLOC_TRIM_THRESHOLD_: "16777216",
 };
