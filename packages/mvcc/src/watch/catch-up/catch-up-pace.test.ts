@@ -6,7 +6,7 @@ async function catchUp({ writesPerTurn }: { writesPerTurn: number }) {
   const harness = new StreamHarness();
   const { store, clock, output } = harness;
   for (let i = 0; i < 3_000; i++) store.put(i % 100 === 0 ? "rare" : "a", "v".repeat(2_000));
-  vi.spyOn(store, "keyValueAt").mockImplementation(() => void clock.advance(0.05));
+  vi.spyOn(store, "keyValueAt").mockImplementation(() => void clock.stall(0.05));
   for (const key of ["a", "rare"]) harness.create(key, { startRevision: 2, prevKv: true });
   const write = (turnsLeft: number) => {
     for (let i = 0; i < writesPerTurn; i++) store.put("other", "");

@@ -72,7 +72,10 @@ describe("a line of the log", () => {
     expect(lines).toHaveLength(103);
     clock.advance(1000);
     logger.warn("slow");
-    expect(lines).toHaveLength(104);
+    expect(lines.slice(103).map((line) => JSON.parse(line).msg)).toEqual([
+      "repeated log lines were left out",
+      "slow",
+    ]);
   });
 });
 
