@@ -51,16 +51,24 @@ async function plainBackend(backend: Backend, engine: Engine, directory: string)
     checkDirectorySync(directory);
     return work();
   };
+  /** The engine's `close` can't wait for a commit whose directory is still being checked. */
+  let lastCheck: Promise<unknown> = Promise.resolve();
   return {
     capabilities,
     get: (bucket, key) => backend.get(bucket, key),
-    commit: (ops) => checkDirectory(directory).then(() => backend.commit(ops)),
+    commit(ops) {
+      const check = checkDirectory(directory);
+      const committed = check.then(() => backend.commit(ops));
+      // The commit's caller gets the error.
+      lastCheck = check.catch(() => {});
+      return committed;
+    },
     view: async () => plainView(await checked(() => backend.view())),
     stat: () => backend.stat(),
     ...(backend.counters && { counters: () => backend.counters!() }),
     defragment: (onProgress, maySkipPauses) =>
       checked(() => backend.defragment(onProgress, maySkipPauses)),
-    close: () => backend.close(),
+    close: () => lastCheck.then(() => backend.close()),
   };
 }
 
