@@ -196,7 +196,7 @@ test("the log tells as etcd's when a node serves, one JSON object a line", async
   for (const message of begin) expect(messages(node)).toContain(message);
   const warnings = lines(node).filter(({ level }) => level !== "info" && level !== "debug");
   // As etcd's; a machine under load may add that something was slow.
-  const known = /^(Running http and grpc|it isn't recommended to use default|simple token is not)/;
+  const known = /^it isn't recommended to use default/;
   const slow = /took too long|request stats|slow fdatasync|wait long to be applied/;
   const others = warnings.map(({ msg }) => String(msg)).filter((msg) => !slow.test(msg));
   expect(others.filter((msg) => !known.test(msg))).toEqual([]);

@@ -17,6 +17,7 @@ export interface Draft {
   readonly advertiseClientUrls: readonly ListenUrl[] | undefined;
 }
 
+/** etcd warns of this, since its gRPC streams then starve. Kvorum serves both protocols itself. */
 const SINGLE_PORT =
   "Running http and grpc server on single port. This is not recommended for production.";
 const DEFAULT_NAME =
@@ -64,7 +65,7 @@ function checkListenUrls(values: FlagValues, notices: Notice[]): string | undefi
     if (problem !== undefined) return problem;
   }
   if (values.urls("listen-client-http-urls").length === 0) {
-    notices.push({ level: "warn", message: SINGLE_PORT });
+    notices.push({ level: "info", message: SINGLE_PORT });
   }
   return checkBindUrls(values.urls("listen-metrics-urls"));
 }

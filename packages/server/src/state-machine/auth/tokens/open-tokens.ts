@@ -24,7 +24,8 @@ export function openTokens(
     case "none":
       return noTokens;
     case "simple": {
-      logger.warn("simple token is not cryptographically signed");
+      // etcd warns here. These tokens are the default, so every start would.
+      logger.info("simple token is not cryptographically signed");
       const seconds = spec.ttlSeconds === 0 ? authLimits.tokenTtlSeconds : spec.ttlSeconds;
       return new SimpleTokens({ clock, appliedIndex, ttlMs: seconds * 1000 });
     }
