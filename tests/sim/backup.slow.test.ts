@@ -13,6 +13,7 @@ import { createPrng, MemoryFileSystem } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { OfflineStore } from "@kvorum/server/backup";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { stagedStorePath } from "../../packages/server/src/boot/join/place-restored.ts";
 import type { MemberOptions } from "../../packages/server/src/boot/member-options.ts";
 import type { MemberParts } from "../../packages/server/src/boot/open-member.ts";
 import { MemberBackup } from "../../packages/server/src/operations/backup/member-backup.ts";
@@ -190,8 +191,7 @@ test("a restore takes no disk space beside its store, and replaces one that was 
   for (let round = 0; round < 2; round++) {
     const newest = await findNewest(archive, await readOwner(archive));
     expect((await stageRestore(staging, newest)).restore.revision).toBe(member.revision());
-    const [name] = await fs.list(PATHS.snapDirectory);
-    staged.add((await stores.storeIn(fs, `${PATHS.snapDirectory}/${name}`))!.name);
+    staged.add((await stores.storeIn(fs, stagedStorePath(PATHS)))!.name);
   }
   expect(staged.size).toBe(2);
 });
