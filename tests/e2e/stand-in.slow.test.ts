@@ -61,7 +61,9 @@ describe("through a link named etcd", () => {
     "ps shows etcd and its flags",
     () => {
       expect(processName).toBe("etcd\n");
-      expect(commandLine).toMatch(/^etcd --data-dir .* --discovery-password=\(hidden\)\0/);
+      expect(commandLine).toMatch(
+        /^etcd --name default --data-dir .* --discovery-password=\(hidden\)\0/,
+      );
     },
   );
 

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { messageOf } from "../message-of.ts";
 import { startProcess, type TestProcess } from "./processes.ts";
 import { reserveUrl } from "./reserve-port.ts";
 import { scratchDirectory } from "./scratch.ts";
@@ -59,7 +60,8 @@ export async function untilServing(
     throw new Error(`it ended with ${code} before it served`);
   });
   await Promise.race([request, ended]).catch((cause: unknown) => {
-    throw new Error(`${name} does not serve; its log ends with\n${log().slice(-6_000)}`, { cause });
+    const what = `${name} does not serve: ${messageOf(cause)}`;
+    throw new Error(`${what}; its log ends with\n${log().slice(-6_000)}`, { cause });
   });
 }
 
