@@ -200,6 +200,27 @@ test.each([
   await client.kv.put("other", "");
 });
 
+test("watch streams that all open before the first asks for its watch leave enough heap", async () => {
+  const head = { ":method": "POST", ":path": WATCH, "content-type": "application/grpc" };
+  const streams: ClientHttp2Stream[] = [];
+  for (const on of many(8, session)) {
+    streams.push(...many(2_000, () => on.request(head).on("error", () => {})));
+    // Its response shows that the member has admitted or refused the streams before it.
+    await call(on, "/etcdserverpb.KV/Range", field(1, "k"));
+    await call(on, "/etcdserverpb.KV/Range", field(1, "k"));
+  }
+  const admitted = streams.filter(({ closed, endAfterHeaders }) => !closed && !endAfterHeaders);
+  expect(admitted.length).toBeGreaterThan(9_000);
+  const responses = await Promise.all(
+    admitted.map(async (stream, i) => {
+      stream.write(grpcFrame(field(1, field(1, `k${i}`))));
+      return String(await Promise.race([once(stream, "data"), once(stream, "close")]));
+    }),
+  );
+  expect(responses).not.toContain("");
+  expect(responses.some((one) => one.includes("no memory for more watches"))).toBe(true);
+});
+
 test("2,100 clients with a watch each are served, and probes also beyond the limit", async () => {
   await client.kv.put("connected", "");
   const watch = () => call(session(), WATCH, field(1, field(1, "k")));

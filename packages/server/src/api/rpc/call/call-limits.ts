@@ -33,8 +33,9 @@ const COSTS: Readonly<Record<string, Cost>> = {
   [`${KV}/RangeStream`]: { callBytes: 4_096, requestFactor: 2 },
   // A refused client's leases would expire. Go's client has one stream, and one for KeepAliveOnce.
   "/etcdserverpb.Lease/LeaseKeepAlive": { callBytes: 2_400, requestFactor: 0, assuredMax: 2 },
-  // Its watchers are counted apart. Source: measured in Node 24.
-  "/etcdserverpb.Watch/Watch": { callBytes: 2_400, requestFactor: 0 },
+  // Its watchers are counted apart, but the transport's part is included: these streams are so
+  // many that the two budgets together would exceed the heap. Source: measured in Node 26.
+  "/etcdserverpb.Watch/Watch": { callBytes: 3_400, requestFactor: 0 },
   "/v3lockpb.Lock/Lock": CONTENDER,
   "/v3electionpb.Election/Campaign": CONTENDER,
   "/v3electionpb.Election/Observe": WAITER,

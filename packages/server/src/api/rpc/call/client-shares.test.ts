@@ -2,6 +2,7 @@ import { apiError, etcdserverpb } from "@kvorum/api";
 import { MemoryDisk } from "@kvorum/backends";
 import { createPrng, SimulatedClock } from "@kvorum/base";
 import type { StreamCall, UnaryCall } from "@kvorum/grpc";
+import { watchLimits } from "@kvorum/mvcc";
 import { expect, test } from "vitest";
 import { ProposalIds } from "../../../replication/consensus/proposals/proposal-ids.ts";
 import { Proposer } from "../../../replication/consensus/proposals/proposer.ts";
@@ -157,6 +158,17 @@ test("a client's watches and calls are refused at the budget, and another's are 
   leaker.close();
   for (const release of releases) release();
   expect([memory.usedBytes("watchers"), memory.usedBytes("calls")]).toEqual([1_501, 2_000]);
+});
+
+test("no more watches wait for a client's connections than those could release", async () => {
+  const { clock, shares } = await memberOf(1e6, { maxOf: () => 3, refused() {} });
+  const streamOf = () =>
+    shares.watchAccountOf({ peer: { address: "ann", probe: async () => {} } } as never);
+  streamOf().add({ watches: 3, bytes: 3 * watchLimits.watcherBytes });
+  const waits = (keyBytes: number) => streamOf().reclaim(keyBytes) !== undefined;
+  expect([0, 0, 0, 0].map(waits)).toEqual([true, true, true, false]);
+  await clock.run(1_000);
+  expect([1e6, 0].map(waits)).toEqual([true, false]);
 });
 
 test("leaked keep-alive streams are refused, but not the first ones of a connection", async () => {

@@ -45,6 +45,8 @@ export class ClientShares {
   readonly #options: ClientSharesOptions;
   readonly #watches = new Holders();
   readonly #watcherBytes = new Holders();
+  /** The size of the watches that wait in `reclaim`. They hold their requests meanwhile. */
+  readonly #waitingBytes = new Holders();
   readonly #peers: WatchingPeers;
 
   constructor(options: ClientSharesOptions) {
@@ -100,9 +102,17 @@ export class ClientShares {
         const bytes = watchLimits.watcherBytes + keyBytes;
         const fits = this.#watches.of(client()) < max && memory.admits("watchers", client(), bytes);
         if (fits || clock.nowMs() < reclaimedMs + RECLAIM_INTERVAL_MS) return undefined;
-        return this.#peers.probe(client(), call.peer)?.then(() => (reclaimedMs = clock.nowMs()));
+        return this.#awaitProbes(client(), call, bytes)?.then(() => (reclaimedMs = clock.nowMs()));
       },
     };
+  }
+
+  /** No more watches wait than would fit if all of the client's connections were dead. */
+  #awaitProbes(client: string, call: HookedCall, bytes: number): Promise<unknown> | undefined {
+    if (this.#waitingBytes.of(client) >= this.#watcherBytes.of(client)) return undefined;
+    const probed = this.#peers.probe(client, call.peer);
+    if (probed !== undefined) this.#waitingBytes.add(client, bytes);
+    return probed?.then(() => this.#waitingBytes.add(client, -bytes));
   }
 
   #watchRefusal(client: string, bytes: number): string | undefined {
