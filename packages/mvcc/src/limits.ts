@@ -128,9 +128,9 @@ export const limits = {
   rangeStallRecords: 50,
   /**
    * A batch ends with its time slice only once it has `bytesMin`, and checks the clock every
-   * `lookBytes`. Source: with half that `bytesMin`, streams from leveldb were an eighth slower.
+   * `checkBytes`. Source: with half that `bytesMin`, streams from leveldb were an eighth slower.
    */
-  sharedBatch: { bytesMin: 256 * 1024, lookBytes: 32 * 1024 },
+  sharedBatch: { bytesMin: 256 * 1024, checkBytes: 32 * 1024 },
   /** The most records in one `getMany`. Source: `rangeStallRecords`. */
   engineBatchRecords: 50,
   /** A longer record is read alone. Source: the engine copies a batch's records once more. */

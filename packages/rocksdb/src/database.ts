@@ -1,11 +1,10 @@
-import { mkdirSync, readdirSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RocksDatabase, RocksDatabaseOptions } from "@harperfast/rocksdb-js";
 import { BackendError, BUCKETS, type Bucket, REPAIR_MEMBER } from "@kvorum/backends/define";
-import { refusePartial } from "./format/refuse-partial.ts";
+import { hasData, isThere, refusePartial } from "./format/refuse-partial.ts";
 import { checkMark, removeMark, writeMark } from "./recovery/closed-mark.ts";
-import { forgetUnfinished } from "./recovery/forget-unfinished.ts";
 
 type Library = typeof import("@harperfast/rocksdb-js");
 
@@ -194,4 +193,21 @@ async function recover(database: RocksDatabase): Promise<void> {
     }
     await delay(RETRY_MS);
   }
+}
+
+/**
+ * Lets RocksDB start over if a kill or a full disk interrupted the creation of a store before its
+ * first options file was written. The library refuses a store without that file. A store that was
+ * ever open names all buckets in its manifest.
+ * @throws errors of the file system
+ */
+function forgetUnfinished(directory: string): void {
+  if (!isThere(join(directory, "CURRENT"))) return;
+  const names = readdirSync(directory);
+  if (names.some((name) => /^(OPTIONS-\d+|CLOSED)$/.test(name)) || hasData(directory)) return;
+  const lists = names.filter((name) => /^MANIFEST-\d+$/.test(name));
+  const isWhole = (name: string) => readFileSync(join(directory, name)).includes(BUCKETS.at(-1)!);
+  if (lists.length === 0 || lists.some(isWhole)) return;
+  const emptyLogs = names.filter((name) => /^\d+\.log$/.test(name));
+  for (const name of [...emptyLogs, "CURRENT", ...lists]) rmSync(join(directory, name));
 }

@@ -62,9 +62,9 @@ function writableFile(flag: string, path: string): void {
   checked(flag, path, () => accessSync(target, constants.W_OK));
 }
 
-function checked<T>(flag: string, path: string, look: () => T): T {
+function checked<T>(flag: string, path: string, check: () => T): T {
   try {
-    return look();
+    return check();
   } catch (cause) {
     const message = `--${flag} ${path} can't be written: ${messageOf(cause)}`;
     throw new BenchError("USAGE", message, { cause });

@@ -50,10 +50,10 @@ export class TimeWatch {
     this.#start = this.#readThreads();
     this.#end = this.#start;
     if (members.length === 0 || load.seconds < SAMPLED_SECONDS_MIN) return;
-    const look = async () => storeReading(await readMetrics(members[0]!.endpoint, load.tls));
+    const poll = async () => storeReading(await readMetrics(members[0]!.endpoint, load.tls));
     const intervalMs = Math.max(INTERVAL_MS_MIN, (1000 * load.seconds) / SAMPLES_PER_RUN);
     const first = storeReading(before[0]!);
-    this.#sampler = new Sampler(look, { intervalMs, meter: this.meter, first });
+    this.#sampler = new Sampler(poll, { intervalMs, meter: this.meter, first });
   }
 
   /** Leaves the time for connecting out. */

@@ -186,7 +186,7 @@ export class RecordList implements UnreadKeyValues {
   #isSliceOver(batch: WireRecords, lastLength: number, startMs: number): boolean {
     const { clock, records, timeBudget } = this.#state;
     const isDue = batch.count % limits.rangeStallRecords === 0;
-    if (!isDue && batch.length % limits.sharedBatch.lookBytes > lastLength) return false;
+    if (!isDue && batch.length % limits.sharedBatch.checkBytes > lastLength) return false;
     // Short batches would fetch few records from the disk together.
     const mayYield = batch.length >= limits.sharedBatch.bytesMin && !records.isCold;
     const tookMs = clock.nowMs() - startMs;

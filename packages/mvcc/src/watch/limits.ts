@@ -1,6 +1,6 @@
 /** Bounds of the watch hub. "etcd" names a constant of its source; the rest are this hub's own. */
 export const watchLimits = {
-  /** Heap of a watcher with a range of its own, beside its keys. Source: measured in Node 24. */
+  /** Heap of a watcher, beside its keys. Source: in Node 26, 700 to 1,600 with a range of its own. */
   watcherBytes: 1_500,
   /** Watchers served in one turn of a catch-up. etcd: maxWatchersPerSync */
   watchersPerRoundMax: 512,

@@ -195,13 +195,13 @@ export const serverLimits = {
   waitingConnectionsMax: 16,
   /** How many of these each client or metrics port has for probes, when all slots are taken. */
   probeConnectionsMax: 8,
-  /** Heap of a connection. Source: measured in Node 24, as are the next three. */
+  /** Heap of a connection. Source: 8,000 to 9,000 in Node 26. */
   connectionBytes: 8_000,
   /** A connection with TLS has most of its memory in OpenSSL, outside the heap. */
   tlsConnection: { heapBytes: 12_000, residentBytes: 45_000 },
-  /** The heap that HTTP/1.1 or a WebSocket adds to either, with an open request. */
+  /** The heap that HTTP/1.1 or a WebSocket adds to either. Source: 1,300 with a watch in Node 26. */
   http1ExtraBytes: 3_500,
-  /** Heap of a lease. */
+  /** Heap of a lease. Source: 230 in Node 26, and more while its tables grow. */
   leaseBytes: 300,
   /**
    * Fraction of the file descriptors that clients get even if fewer than `descriptorsKept` remain.

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { arrayOfBytes, bytesFromBase64 } from "../api/bytes.ts";
 import { type CallError, callErrorOf } from "../api/call-error.ts";
 import { type Gateway, LONG_TIMEOUT_MS } from "../api/gateway.ts";
-import { saveFile } from "../browser/save-file.ts";
+import { browserClock } from "../browser/browser-clock.ts";
 import type { RaisedAlarm } from "../host-api.ts";
 import { bytesText, secondsText } from "../parts/number-text.ts";
 
@@ -124,4 +124,18 @@ async function readSnapshot(
     onPart(bytes / (bytes + Number(remaining_bytes ?? 0)));
   }
   return pieces;
+}
+
+/** How long the object URL is kept: the download that the click starts must read it first. */
+const KEPT_MS = 60_000;
+
+/** Offers the bytes as a file, as a link with `download` does. */
+function saveFile(name: string, parts: readonly Uint8Array<ArrayBuffer>[]): void {
+  const address = URL.createObjectURL(new Blob([...parts], { type: "application/octet-stream" }));
+  const link = document.createElement("a");
+  link.href = address;
+  link.download = name;
+  link.click();
+  // A session's clock would stop at a sign-out, and the bytes would stay.
+  browserClock.after(KEPT_MS, () => URL.revokeObjectURL(address));
 }

@@ -54,7 +54,7 @@ export const LEVELDB_PACE_MS_OF_BYTE_MAX = 500 / 2 ** 20;
 export const LEVELDB_PACE_PAUSE_MS_MAX = 2_000;
 
 /** How often the throttle is recomputed, which sorts all tables. */
-export const LEVELDB_PACE_LOOK_MS = 250;
+export const LEVELDB_PACE_POLL_MS = 250;
 
 /** How long a reclaim step waits for LevelDB's backlog to shrink, and how often it polls. */
 export const LEVELDB_BACKLOG_WAIT_MS = 10_000;

@@ -99,12 +99,12 @@ export class IoThread {
   /** Resolves when the write is done, or at `untilMs`. The host's callbacks run meanwhile. */
   #poll(untilMs: number): Promise<void> {
     return new Promise((resolve) => {
-      const look = () => {
+      const poll = () => {
         const isWriting = Atomics.load(this.#shared.state, 0) === State.Write;
-        if (isWriting && nodeClock.nowMs() < untilMs) nodeClock.soon(look);
+        if (isWriting && nodeClock.nowMs() < untilMs) nodeClock.soon(poll);
         else resolve();
       };
-      nodeClock.soon(look);
+      nodeClock.soon(poll);
     });
   }
 

@@ -1,9 +1,20 @@
 // The script of an IO thread. It never returns to its event loop.
-import { readSync, realpathSync, writeSync } from "node:fs";
+import {
+  lstatSync,
+  type RmOptions,
+  readdirSync,
+  readSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  unlinkSync,
+  writeSync,
+} from "node:fs";
+import { sep } from "node:path";
 import { receiveMessageOnPort, workerData } from "node:worker_threads";
+import { systemCode } from "../../system-code.ts";
 import { loadFallocate } from "../native-calls.ts";
 import { type Call, detached, type IoThreadData, type Outcome, State } from "./protocol.ts";
-import { removeSync } from "./remove-sync.ts";
 
 const { port, state, write, bytes } = workerData as IoThreadData;
 
@@ -43,5 +54,26 @@ for (;;) {
   } catch (thrown) {
     const error = thrown as Error;
     port.postMessage({ error: { ...error, message: error.message } } satisfies Outcome);
+  }
+}
+
+/**
+ * The synchronous twin of `rm` in `node:fs/promises`, whose errors have the system's code. Node's
+ * own `rmSync` knows only four codes, and reports EROFS, EIO or EBUSY as an unknown error.
+ */
+function removeSync(path: string | Buffer, { recursive, force }: RmOptions): void {
+  try {
+    if (!lstatSync(path).isDirectory()) unlinkSync(path);
+    // This call only throws Node's error for a directory.
+    else if (!recursive) rmSync(path);
+    else {
+      for (const name of readdirSync(path, "buffer")) {
+        const child = Buffer.concat([Buffer.from(path), Buffer.from(sep), name]);
+        removeSync(child, { recursive, force: true });
+      }
+      rmdirSync(path);
+    }
+  } catch (error) {
+    if (!force || systemCode(error) !== "ENOENT") throw error;
   }
 }

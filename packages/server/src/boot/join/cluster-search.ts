@@ -2,7 +2,7 @@ import type { joinpb } from "@kvorum/api";
 import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { DataDirPaths } from "../../data-dir/data-dir-paths.ts";
 import { readJoinNote, writeJoinNote } from "../../data-dir/join-note.ts";
-import { lookAt, type Sighting } from "../../replication/membership/join/look-at.ts";
+import { askPresence, type Sighting } from "../../replication/membership/join/ask-presence.ts";
 import { joinTiming } from "../../replication/membership/join/waiting.ts";
 import type { MemberOptions } from "../member-options.ts";
 import type { BackupWatch, Staged } from "./backup-watch.ts";
@@ -111,7 +111,7 @@ export class ClusterSearch {
     const timeoutMs = joinTiming.presenceMs(this.#options);
     const ask = async (url: string) => {
       const [sightings, standing] = await Promise.all([
-        lookAt(this.#options, url),
+        askPresence(this.#options, url),
         // A member that is empty or down has no standing.
         peerClient.getBackupStanding({ url, timeoutMs, signal }).catch(rethrowInvariant),
       ]);
@@ -142,13 +142,15 @@ export class ClusterSearch {
   }
 
   async #tryListed(joinUrls: readonly string[]): Promise<Step> {
-    const listed = await Promise.all(joinUrls.map((url) => this.#lookAtListed(url)));
+    const listed = await Promise.all(joinUrls.map((url) => this.#askListed(url)));
     let running = runningOf(listed);
     // The cluster may have gone on in members that are not listed.
     if (running.length === 0) {
       const callerUrls = this.#joiner.callers.flatMap(({ peerUrls }) => peerUrls);
       const unlisted = callerUrls.filter((url) => !joinUrls.includes(url));
-      running = runningOf(await Promise.all(unlisted.map((url) => lookAt(this.#options, url))));
+      running = runningOf(
+        await Promise.all(unlisted.map((url) => askPresence(this.#options, url))),
+      );
     }
     if (running.length > 0) return this.#askToJoin(running);
     const step = await this.#tryFounding(joinUrls, listed);
@@ -167,13 +169,13 @@ export class ClusterSearch {
     const url = advertisePeerUrls[0]!;
     const isThis = ({ state }: Sighting) =>
       state.$case === "empty" && state.value.request?.id === id;
-    if ((await lookAt(this.#options, url)).some(isThis)) return this.#found(founding);
+    if ((await askPresence(this.#options, url)).some(isThis)) return this.#found(founding);
     return wait(`this member does not respond at ${url}: correct --initial-advertise-peer-urls`);
   }
 
   /** A member need not reach its own advertised URL, but another process may respond there too. */
-  async #lookAtListed(url: string): Promise<Sighting[]> {
-    const sightings = await lookAt(this.#options, url);
+  async #askListed(url: string): Promise<Sighting[]> {
+    const sightings = await askPresence(this.#options, url);
     if (!this.#options.advertisePeerUrls.includes(url)) return sightings;
     const { state } = await this.#joiner.presence("");
     return [{ url, address: undefined, state: state! }, ...sightings];

@@ -1,6 +1,6 @@
 import { joinpb } from "@kvorum/api";
 import { expect, test } from "vitest";
-import type { Sighting } from "../../replication/membership/join/look-at.ts";
+import type { Sighting } from "../../replication/membership/join/ask-presence.ts";
 import { mayFound } from "./may-found.ts";
 
 /** Member n advertises http://10.0.0.n:2380. It responds at an address, or nobody does (0). */

@@ -1,6 +1,6 @@
 import type { joinpb } from "@kvorum/api";
 import { goQuote, type MemberId } from "@kvorum/base";
-import type { Sighting } from "../../replication/membership/join/look-at.ts";
+import type { Sighting } from "../../replication/membership/join/ask-presence.ts";
 import { joinTiming } from "../../replication/membership/join/waiting.ts";
 
 export interface Wait {

@@ -12,10 +12,12 @@ import {
   type LogIndex,
   syncNames,
   utf8,
+  utf8Text,
 } from "@kvorum/base";
 import { decodeMetaRevision, encodeRevisionKey, SCHEDULED_COMPACT_KEY } from "@kvorum/mvcc";
 import { ConfChangeType, type ConfState, type Entry, encodeConfChange } from "@kvorum/raft";
 import { memberToJson } from "../../shared/cluster/cluster-member.ts";
+import { etcdVersion, majorMinor, minorOf } from "../../shared/config/version.ts";
 import { type DataDir, openDataDir } from "../data-dir.ts";
 import { type DataDirPaths, dataDirPaths, pathWithin, restoringPath } from "../data-dir-paths.ts";
 import { writeJumpMark } from "../revision-jump.ts";
@@ -31,7 +33,6 @@ import { asStorageError } from "./as-storage-error.ts";
 import { fillStore, withCheckpoint } from "./fill-store.ts";
 import { type ImportReport, importBolt, requireCountable } from "./import-bolt.ts";
 import { openSnapshot } from "./open-snapshot.ts";
-import { refuseNewer } from "./refuse-newer.ts";
 import {
   checkRestoreOptions,
   type NewCluster,
@@ -243,4 +244,32 @@ function lastIndex(cluster: NewCluster): LogIndex {
 function confStateOf(cluster: NewCluster): ConfState {
   const voters = cluster.members.map((member) => member.id);
   return { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
+}
+
+/** The record that holds a version, by bucket. */
+const VERSION_KEYS = { meta: "storageVersion", cluster: "clusterVersion" } as const;
+
+/**
+ * Refuses the snapshot of a newer etcd. Its records may mean something else, and no member could
+ * join a cluster of its version.
+ * @throws StorageError "INVALID"
+ */
+async function refuseNewer(file: File): Promise<void> {
+  const bolt = await readBoltFile(file);
+  for (const bucket of ["meta", "cluster"] as const) {
+    if (!bolt.buckets.includes(bucket)) continue;
+    for await (const { keys, values } of bolt.scan(bucket)) {
+      const value = values[keys.findIndex((key) => utf8Text(key) === VERSION_KEYS[bucket])];
+      const version = value === undefined ? "" : utf8Text(value);
+      if (minorOf(version) <= minorOf(etcdVersion)) continue;
+      const own = majorMinor(etcdVersion);
+      throw new StorageError(
+        "INVALID",
+        `${file.path} has data of etcd ${JSON.stringify(version)}, but Kvorum takes them only up ` +
+          `to ${own}. Run "etcdctl downgrade enable ${own}" in that cluster, or in one that its ` +
+          "etcdutl has restored from this file, and save a new snapshot",
+        { path: file.path },
+      );
+    }
+  }
 }

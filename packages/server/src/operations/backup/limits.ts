@@ -25,7 +25,7 @@ export const archiveWatchLimits = {
   /** The pause between two looks grows from the one to the other, since S3 bills each request. */
   checkIntervalMsMin: 1_000,
   checkIntervalMsMax: 8_000,
-  /** No cluster is founded on the result of an older look. */
+  /** No cluster is founded on the result of an older check. */
   freshMs: 15_000,
   /**
    * An archive without an owner is restored once it has not grown for this long.

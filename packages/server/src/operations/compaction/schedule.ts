@@ -13,6 +13,6 @@ export interface CompactionSchedule {
   ): MainRevision | Promise<MainRevision | undefined> | undefined;
   /** The compaction to `revision` was done. */
   compacted(revision: MainRevision, nowMs: number): void;
-  /** Called at the end of each look, leader or not. */
+  /** Called at the end of each check, leader or not. */
   sample(currentRevision: MainRevision): void;
 }

@@ -8,7 +8,7 @@ export type Exit = (status: number) => never;
 
 /** Milliseconds that the other threads have to end. */
 const THREADS_END_WITHIN_MS = 3_000;
-const LOOK_EVERY_MS = 20;
+const POLL_MS = 20;
 
 /**
  * Returns an exit function that works whatever the threads do. Call this before the first thread
@@ -44,9 +44,9 @@ function startGuard(): boolean {
   if (pid === 1) return false;
   const script = `
     process.on("SIGUSR1", () => {});
-    const look = () => process.ppid === ${pid} || process.exit();
-    setInterval(look, ${LOOK_EVERY_MS});
-    setTimeout(() => look() && process.kill(${pid}, "SIGKILL"), ${THREADS_END_WITHIN_MS});`;
+    const poll = () => process.ppid === ${pid} || process.exit();
+    setInterval(poll, ${POLL_MS});
+    setTimeout(() => poll() && process.kill(${pid}, "SIGKILL"), ${THREADS_END_WITHIN_MS});`;
   const options = { stdio: "ignore", detached: true, env: {} } as const;
   const guard = spawn(process.execPath, ["--eval", script], options);
   guard.on("error", () => {});
@@ -60,7 +60,7 @@ function endWorkers(workers: ReadonlySet<Worker>): void {
   const endMs = nodeClock.nowMs() + THREADS_END_WITHIN_MS;
   const waiter = new Int32Array(new SharedArrayBuffer(4));
   while (threadCount() > threadsLeft) {
-    Atomics.wait(waiter, 0, 0, LOOK_EVERY_MS);
+    Atomics.wait(waiter, 0, 0, POLL_MS);
     if (nodeClock.nowMs() < endMs) continue;
     process.kill(process.pid, "SIGKILL");
     // Process 1 survives that: only a crash of its own can end it.

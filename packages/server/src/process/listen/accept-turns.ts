@@ -18,10 +18,10 @@ export class AcceptTurns {
   /** Those that are read; each has sent something. */
   readonly #read = new Set<Socket>();
   readonly #waiting = new Set<Socket>();
-  #isLooking = false;
+  #isPolling = false;
   #hasAccepted = false;
-  /** The last look, and the last one that found a new connection. */
-  #lookedMs = 0;
+  /** The last poll, and the last one that found a new connection. */
+  #polledMs = 0;
   #acceptedMs = 0;
   /** When the paused connections resume at the latest; undefined: none is paused. */
   #waitingUntilMs: number | undefined;
@@ -42,17 +42,17 @@ export class AcceptTurns {
   /** A connection was accepted: there may be more. */
   accepted(): void {
     this.#hasAccepted = true;
-    if (this.#isLooking) return;
-    this.#isLooking = true;
-    this.#lookedMs = this.#clock.nowMs();
-    this.#clock.soon(this.#look);
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    this.#polledMs = this.#clock.nowMs();
+    this.#clock.soon(this.#poll);
   }
 
   /** Runs once per turn, from an accepted connection until a turn that accepts none. */
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     const nowMs = this.#clock.nowMs();
-    const turnMs = nowMs - this.#lookedMs;
-    this.#lookedMs = nowMs;
+    const turnMs = nowMs - this.#polledMs;
+    this.#polledMs = nowMs;
     if (this.#hasAccepted) this.#acceptedMs = nowMs;
     const untilMs = this.#waitingUntilMs;
     if (untilMs === undefined) {
@@ -65,9 +65,9 @@ export class AcceptTurns {
       this.#waitingUntilMs = undefined;
       this.#readAll();
     } else this.#holdAll();
-    this.#isLooking = this.#hasAccepted || this.#waitingUntilMs !== undefined;
+    this.#isPolling = this.#hasAccepted || this.#waitingUntilMs !== undefined;
     this.#hasAccepted = false;
-    if (this.#isLooking) this.#clock.soon(this.#look);
+    if (this.#isPolling) this.#clock.soon(this.#poll);
   };
 
   #holdAll(): void {

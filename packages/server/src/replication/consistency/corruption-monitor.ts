@@ -85,7 +85,7 @@ export class CorruptionMonitor {
   #every(periodMs: number, check: () => Promise<void>): void {
     const { member, consensus } = this.#options;
     let isRunning = false;
-    const look = () => {
+    const poll = () => {
       if (isRunning || !consensus.node.isLeader) return;
       isRunning = true;
       check()
@@ -98,7 +98,7 @@ export class CorruptionMonitor {
           isRunning = false;
         });
     };
-    this.#timers.push(member.clock.every(periodMs, look));
+    this.#timers.push(member.clock.every(periodMs, poll));
   }
 
   #raise(memberID: MemberId): void {

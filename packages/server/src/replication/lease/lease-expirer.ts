@@ -90,7 +90,7 @@ export class LeaseExpirer {
           this.#onExpiry?.({ id, outcome });
           this.expired++;
           done();
-          // A slot is free: a burst of expiries is worked off without waiting for the next look.
+          // A slot is free: a burst of expiries is worked off without waiting for the next check.
           this.#check();
         },
         failed: (outcome) => {

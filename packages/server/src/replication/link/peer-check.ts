@@ -2,7 +2,7 @@ import type { kvorumpb } from "@kvorum/api";
 import { hexId, type MemberId, messageOf, pause, rethrowInvariant } from "@kvorum/base";
 import type { Cluster } from "../../shared/cluster/cluster.ts";
 import { type ClusterMember, NO_CLIENT_URL } from "../../shared/cluster/cluster-member.ts";
-import { lookAt } from "../membership/join/look-at.ts";
+import { askPresence } from "../membership/join/ask-presence.ts";
 import { peerLimits } from "../peer/limits.ts";
 import type { RemoteCluster, Target } from "../peer/peer-client.ts";
 import type { ReplicationOptions } from "../replication-options.ts";
@@ -83,7 +83,7 @@ export class PeerCheck {
   async #probeListed(urls: readonly string[]): Promise<string[]> {
     const { member, signal } = this.#options;
     // Without a cluster id, so that no empty member takes the question for a call of its cluster.
-    const seen = await Promise.all(urls.map((url) => lookAt({ ...member, signal }, url)));
+    const seen = await Promise.all(urls.map((url) => askPresence({ ...member, signal }, url)));
     await Promise.all(
       seen.flat().map(async ({ url, address, state }) => {
         if (state.$case === "empty") return;

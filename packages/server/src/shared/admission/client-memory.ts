@@ -45,7 +45,7 @@ export class ClientMemory {
   readonly #uses = new Map<Holding, HoldingUse>();
   /** When the log last had a refusal of each kind, and a warning. */
   readonly #loggedMs = new Map<Holding | undefined, number>();
-  /** The bytes that no known client held at the last look: the leases of other members' clients. */
+  /** The bytes that no known client held at the last check: the leases of other members' clients. */
   #foreignBytes = 0;
   /** The part of them that came beyond the budget. Nothing admitted it, so it takes no reserve. */
   #excessBytes = 0;

@@ -8,7 +8,7 @@ import {
 } from "@kvorum/base";
 import { type FeatureGates, parseFeatureGates, withDefaultGates } from "./feature-gates.ts";
 import { type Flag, type FlagName, type FlagType, flagNamed, flags } from "./flags.ts";
-import { splitJoinList } from "./join-list.ts";
+import type { UrlResult } from "./listen-url.ts";
 import { type ListenUrl, parseListenUrls } from "./listen-url.ts";
 
 /** A duration is in nanoseconds, exactly as in Go; `FlagValues.durationMs` converts. */
@@ -211,4 +211,21 @@ function defaultValue(flag: Flag): FlagValue {
 /** The data directory, which by default is named after the member. */
 export function dataDirOf(values: FlagValues): string {
   return values.text("data-dir") || `${values.text("name")}.etcd`;
+}
+
+/**
+ * Splits the list of --join as people type it, or as a template's loop makes it: with commas or
+ * spaces, and with a comma or a slash after a URL.
+ */
+function splitJoinList(text: string): UrlResult<readonly string[]> {
+  const urls = text.match(/[^\s,]+/g) ?? [];
+  const message = urls.length === 0 ? "the list names no URL" : urls.map(faultOf).find(Boolean);
+  if (message !== undefined) return { kind: "error", message };
+  return { kind: "ok", value: urls.map((url) => url.replace(/^(https?:\/\/[^/]+)\/$/i, "$1")) };
+}
+
+function faultOf(url: string): string | undefined {
+  if (/^[^:/]*=/.test(url)) return "--join takes URLs without names: leave out each NAME=";
+  if (/:\/\/|^unixs?:/.test(url)) return undefined;
+  return `${goQuote(url)} has no scheme: write http://${url}, or https:// for TLS`;
 }

@@ -1,3 +1,4 @@
+import type { kvorumpb } from "@kvorum/api";
 import type { EngineCounters } from "@kvorum/backends";
 import { type Clock, turn } from "@kvorum/base";
 import { thisBuild } from "@kvorum/base/node";
@@ -10,7 +11,6 @@ import {
   gates,
   STAGE_OF_GROUP,
 } from "../config/feature-gates.ts";
-import { type CertificateFacts, certificateFamilies } from "./certificate-metrics.ts";
 import { type ClusterFacts, clusterFamilies } from "./cluster-metrics.ts";
 import { GrpcMetrics, type ServiceShape } from "./grpc-metrics.ts";
 import {
@@ -238,5 +238,36 @@ function engineFamilies(counters: () => EngineCounters | undefined): MetricFamil
       type: "gauge",
       samples: samples("gauge"),
     },
+  ];
+}
+
+interface CertificateFacts {
+  /** The certificates and CAs in use; absent without TLS. */
+  readonly certificates?: readonly Omit<kvorumpb.Certificate, "path" | "isExpiring">[] | undefined;
+}
+
+/** A renewal keeps the labels, so that it continues the series. */
+function certificateFamilies(facts: () => CertificateFacts): MetricFamily[] {
+  const family = (name: string, help: string, field: "notBeforeMs" | "notAfterMs") => ({
+    name,
+    help,
+    type: "gauge" as const,
+    samples: () =>
+      (facts().certificates ?? []).map((one) => ({
+        labels: { flag: one.flag, position: String(one.position), subject: one.subject },
+        value: one[field] / 1000,
+      })),
+  });
+  return [
+    family(
+      "kvorum_certificate_not_after_timestamp_seconds",
+      "End of each certificate and CA in use, by its file's flag and its position there; seconds since the epoch.",
+      "notAfterMs",
+    ),
+    family(
+      "kvorum_certificate_not_before_timestamp_seconds",
+      "Start of each certificate and CA in use, seconds since the epoch.",
+      "notBeforeMs",
+    ),
   ];
 }

@@ -1,10 +1,10 @@
 import type { Clock } from "@kvorum/base";
 import {
   LEVELDB_PACE_FREE_BYTES,
-  LEVELDB_PACE_LOOK_MS,
   LEVELDB_PACE_MS_OF_BYTE,
   LEVELDB_PACE_MS_OF_BYTE_MAX,
   LEVELDB_PACE_PAUSE_MS_MAX,
+  LEVELDB_PACE_POLL_MS,
 } from "../limits.ts";
 import { Levels } from "./levels.ts";
 import type { LiveFiles } from "./version-edit.ts";
@@ -55,7 +55,7 @@ export function backlogOf({ tables }: LiveFiles): Backlog {
 export class CommitThrottle {
   readonly #clock: Clock;
   #msOfByte = 0;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #polledMs = Number.NEGATIVE_INFINITY;
   #nextMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Clock) {
@@ -65,8 +65,8 @@ export class CommitThrottle {
   /** Counts a commit of `bytes`, and returns how many milliseconds it has to wait. */
   admit(bytes: number, { tables }: LiveFiles): number {
     const nowMs = this.#clock.nowMs();
-    if (nowMs - this.#lookedMs >= LEVELDB_PACE_LOOK_MS) {
-      this.#lookedMs = nowMs;
+    if (nowMs - this.#polledMs >= LEVELDB_PACE_POLL_MS) {
+      this.#polledMs = nowMs;
       this.#msOfByte = msOfByte(new Levels(tables.values()));
     }
     const startMs = Math.max(nowMs, this.#nextMs);

@@ -10,7 +10,7 @@ import type { ReplicationOptions } from "../../replication-options.ts";
 import { callerFor } from "../conf-changes.ts";
 import type { Membership } from "../membership.ts";
 import { type ClusterHealth, checkAdd, checkRemove } from "../reconfiguration.ts";
-import { lookAt, type Sighting } from "./look-at.ts";
+import { askPresence, type Sighting } from "./ask-presence.ts";
 import {
   admittedName,
   describe,
@@ -152,7 +152,9 @@ export class Sponsor implements PeerSponsor {
     const { member, signal } = this.#options;
     const { joinUrls = [] } = member;
     if (reachedUrls.some((url) => joinUrls.includes(url))) return true;
-    const sightings = await Promise.all(joinUrls.map((url) => lookAt({ ...member, signal }, url)));
+    const sightings = await Promise.all(
+      joinUrls.map((url) => askPresence({ ...member, signal }, url)),
+    );
     signal.throwIfAborted();
     return sightings.flat().some(({ state }) => confirms(state, joiner));
   }

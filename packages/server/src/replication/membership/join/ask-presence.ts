@@ -22,7 +22,7 @@ type Options = Pick<
  * @param clusterId the asker's cluster, if it has one. An empty member then founds none for a while.
  * @returns at least one sighting
  */
-export async function lookAt(
+export async function askPresence(
   options: Options,
   url: string,
   clusterId?: ClusterId,
