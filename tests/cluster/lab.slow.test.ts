@@ -1,9 +1,7 @@
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import {
@@ -23,7 +21,6 @@ import { takenInTurn } from "../support/turns.ts";
  * directories deleted, each member restored, and everything there again.
  */
 
-const run = promisify(execFile);
 const bin = (name: string) =>
   fileURLToPath(new URL(`../../packages/ctl/bin/${name}.js`, import.meta.url));
 const kvorumctl = bin("kvorumctl");
@@ -51,7 +48,7 @@ function clientOf(
   return async (...args) => {
     const isScript = program.endsWith(".js");
     const words = [...(isScript ? [program] : []), ...common, ...args];
-    return (await run(isScript ? process.execPath : program, words, { env })).stdout;
+    return (await runProgram(isScript ? process.execPath : program, words, { env })).stdout;
   };
 }
 
@@ -85,7 +82,7 @@ async function runLab(engines: readonly string[]): Promise<void> {
     for (const member of cluster.members) member.wipe();
     const restores = cluster.members.map(async ({ name, peerUrl, spec }) => {
       const engine = spec.program.kind === "kvorum" ? spec.program.engine : "";
-      await run(process.execPath, [
+      await runProgram(process.execPath, [
         ...[kvorumutl, "snapshot", "restore", snapshot, "--backend", engine, "--name", name],
         ...["--data-dir", spec.dataDir, "--initial-cluster", cluster.initialCluster],
         ...["--initial-cluster-token", TOKEN, "--initial-advertise-peer-urls", peerUrl],

@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { owned, scaled, scratchDirectory } from "@kvorum/base/testing";
+import { scaled, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -198,7 +197,7 @@ test("what waits for a lock or an election fails, in the client and in kvorumctl
     ["make-mirror", "--prefix=k", mirror.endpoint],
   ].map(async (args) => {
     const flags = [`--endpoints=${member.endpoint}`, "--dial-timeout=60s", "--command-timeout=60s"];
-    const child = owned(spawn(process.execPath, [KVORUMCTL, ...flags, ...args]));
+    const child = spawnProgram(process.execPath, [KVORUMCTL, ...flags, ...args]);
     if (args.includes("--interactive")) child.stdin.write("watch k\n");
     const [error, [code]] = await Promise.all([text(child.stderr), once(child, "close")]);
     return { args, code, error };

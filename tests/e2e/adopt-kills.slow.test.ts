@@ -1,11 +1,11 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
-import { owned, scaled, testSeed } from "@kvorum/base/testing";
+import { scaled, spawnProgram, testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { diskEngines } from "../support/engines.ts";
@@ -65,7 +65,7 @@ etcd.test(
       await visit(await startKvorum(engine, options), `round ${round}, ${engine}`);
 
       const args = ["convert", "--data-dir", dataDir, "--backend", "etcd"];
-      const tool = owned(spawn(UTL, args, { stdio: ["ignore", "ignore", "inherit"] }));
+      const tool = spawnProgram(UTL, args, { stdio: ["ignore", "ignore", "inherit"] });
       await cut(tool, () => existsSync(join(member, "snap", "tmp-etcd-db")), 300);
       if (!isEtcds()) await visit(await startKvorum(engine, options), `round ${round}, not back`);
       await convertToEtcd(dataDir);

@@ -1,9 +1,7 @@
-import { execFile } from "node:child_process";
 import * as fs from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect } from "vitest";
 import { eventually } from "../support/cluster.ts";
@@ -158,7 +156,7 @@ etcd37.test(
     const { dataDir: old, written } = await copyOfStoppedEtcd();
     await (await startKvorum("lmdb", { dataDir: old, args: [ADOPT] })).stop();
     const dataDir = join(scratchDirectory("restored"), "data");
-    await promisify(execFile)(findRestorer(etcd37.path), [
+    await runProgram(findRestorer(etcd37.path), [
       ...["snapshot", "restore", join(old, "member", "etcd-backup.db"), "--skip-hash-check"],
       ...["--data-dir", dataDir, "--initial-cluster-token", "other"],
     ]);
@@ -348,7 +346,7 @@ etcd35.test(
 withV2.test(
   "etcd 3.4 is refused",
   async ({ skip }) => {
-    const { stdout } = await promisify(execFile)(withV2.path, ["--version"]);
+    const { stdout } = await runProgram(withV2.path, ["--version"]);
     if (!stdout.includes("Version: 3.4")) {
       console.log(`skipped: ${withV2.path} is not etcd 3.4`);
       skip();

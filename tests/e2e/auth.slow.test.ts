@@ -1,10 +1,8 @@
-import { execFile } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { describe, expect, onTestFinished, vi } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
@@ -27,7 +25,6 @@ import { testUnless } from "../support/skip.ts";
 
 /** Users, roles and tokens, with the real etcdctl and a real etcd where there are some. */
 
-const run = promisify(execFile);
 const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 const etcd = findEtcd();
 const hasCtl = findOnPath("etcdctl") !== undefined;
@@ -39,7 +36,7 @@ const TEST_TIMEOUT_MS = 180_000;
 function etcdctl(endpoint: string) {
   const env = { ...process.env, ETCDCTL_API: "3" };
   const call = (args: readonly string[]) =>
-    run("etcdctl", ["--endpoints", endpoint, ...PATIENT, ...args], { env });
+    runProgram("etcdctl", ["--endpoints", endpoint, ...PATIENT, ...args], { env });
   return {
     async out(...args: string[]): Promise<string> {
       return (await call(args)).stdout;
@@ -134,7 +131,7 @@ testUnless(etcd === undefined || !hasCtl ? "no etcd and etcdctl on PATH" : undef
     const dataDir = join(directory, "kvorum");
     const initial = ["--initial-cluster", `default=${peer}`, "--initial-advertise-peer-urls", peer];
     const flags = ["--data-dir", dataDir, "--bump-revision=0", ...initial];
-    await run(KVORUMUTL, ["snapshot", "restore", there, ...flags]);
+    await runProgram(KVORUMUTL, ["snapshot", "restore", there, ...flags]);
     const node = await startKvorum("lmdb", { dataDir, args: FAST });
     const second = etcdctl(node.endpoint);
     expect(hashOf(await second.out(root, "endpoint", "hashkv"))).toBe(hashOf(hash));
@@ -148,7 +145,7 @@ testUnless(etcd === undefined || !hasCtl ? "no etcd and etcdctl on PATH" : undef
 
     const dataDirBack = join(directory, "etcd");
     const peerBack = `http://127.0.0.1:${await reservePort()}`;
-    await run(
+    await runProgram(
       findRestorer(etcd!),
       [
         ...["snapshot", "restore", back, "--data-dir", dataDirBack],

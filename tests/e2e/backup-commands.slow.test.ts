@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { shellWord } from "@kvorum/base";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { backupVerb } from "../support/backup.ts";
 import { testUnless } from "../support/skip.ts";
@@ -52,7 +52,7 @@ async function waitingVerb(verb: "restore" | "verify", wrap = (words: string[]) 
     AWS_REGION: "us-east-1",
     AWS_EC2_METADATA_DISABLED: "true",
   };
-  const child = spawn(program!, args, { env, cwd: scratch });
+  const child = spawnProgram(program!, args, { env, cwd: scratch });
   const exited = once(child, "exit").then(([code]) => code);
   onTestFinished(() => {
     child.kill("SIGKILL");

@@ -1,8 +1,7 @@
-import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { copyDirectory } from "../support/copy-directory.ts";
 import { onceEach } from "../support/once-each.ts";
@@ -21,7 +20,7 @@ function runToEnd(
   args: readonly string[],
   command = KVORUM,
 ): Promise<{ code: number | null; stderr: string }> {
-  const child = spawn(command, args, { stdio: ["ignore", "ignore", "pipe"] });
+  const child = spawnProgram(command, args, { stdio: ["ignore", "ignore", "pipe"] });
   let stderr = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     stderr += text;

@@ -1,8 +1,7 @@
-import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { runProgram } from "@kvorum/base/testing";
 import { afterAll, expect, test } from "vitest";
 import { startKvorum } from "../support/processes.ts";
 
@@ -25,10 +24,9 @@ test("the examples of the page on the client compile, run and print what they sa
   const node = await startKvorum("memory");
   const text = program.replace('"127.0.0.1:2379"', JSON.stringify(node.endpoint));
   writeFileSync(join(directory, "page.mts"), text);
-  const run = promisify(execFile);
   const tsc = join(root, "node_modules", ".bin", "tsc");
-  await run(tsc, ["--ignoreConfig", ...STRICT, join(directory, "page.mts")], { cwd: root });
-  const { stdout } = await run(process.execPath, [join(directory, "page.mjs")]);
+  await runProgram(tsc, ["--ignoreConfig", ...STRICT, join(directory, "page.mts")], { cwd: root });
+  const { stdout } = await runProgram(process.execPath, [join(directory, "page.mjs")]);
   const lines = expected.flatMap(([, line]) => line!.split(", then: "));
   expect(stdout.trim().split("\n")).toEqual(lines);
   await node.stop();

@@ -1,9 +1,8 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
@@ -27,7 +26,7 @@ async function behindNginx(upstream: string, directives = "") {
       server { listen 127.0.0.1:${port} http2; location / { grpc_pass ${upstream}; ${directives} } }
     }`,
   );
-  const child = spawn(nginx!, ["-p", folder, "-c", "nginx.conf", "-e", "error.log"], {
+  const child = spawnProgram(nginx!, ["-p", folder, "-c", "nginx.conf", "-e", "error.log"], {
     stdio: "ignore",
   });
   const client = new Client({ endpoints: [`127.0.0.1:${port}`] });

@@ -1,11 +1,11 @@
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync, rmSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { createPrng } from "@kvorum/base";
-import { owned, scaled, scratchDirectory, testSeed } from "@kvorum/base/testing";
+import { scaled, scratchDirectory, spawnProgram, testSeed } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
@@ -47,8 +47,7 @@ const storesIn = (dataDir: string) =>
  */
 async function convert(dataDir: string, to: string, killAfterMs?: number): Promise<number> {
   const args = ["convert", "--data-dir", dataDir, "--backend", to];
-  const child = spawn(UTL, args, { stdio: ["ignore", "ignore", "inherit"] });
-  owned(child);
+  const child = spawnProgram(UTL, args, { stdio: ["ignore", "ignore", "inherit"] });
   const ended = once(child, "exit");
   while (child.exitCode === null && storesIn(dataDir).length < 2) await delay(2);
   const startMs = performance.now();

@@ -1,12 +1,10 @@
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { loadEngine } from "@kvorum/backends";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { startEmbedded } from "@kvorum/server";
 import { expect, onTestFinished, test } from "vitest";
@@ -24,7 +22,7 @@ const pathOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 const GATED = pathOf("../support/gated-engine.mjs");
 
 function utl(...args: string[]) {
-  return promisify(execFile)(pathOf("../../packages/ctl/bin/kvorumutl.js"), args);
+  return runProgram(pathOf("../../packages/ctl/bin/kvorumutl.js"), args);
 }
 
 const engineFile = (dataDir: string) =>

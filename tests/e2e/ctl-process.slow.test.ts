@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
@@ -41,7 +40,7 @@ async function shell(line: string) {
     ${line}`;
   const tools = { NODE: process.execPath, CTL: tool("kvorumctl"), UTL: tool("kvorumutl") };
   const env = { ...process.env, ...PATIENT, ...tools };
-  const child = spawn("sh", ["-c", script], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawnProgram("sh", ["-c", script], { env, stdio: ["ignore", "pipe", "pipe"] });
   const [out, err, [code]] = await Promise.all([
     text(child.stdout),
     text(child.stderr),

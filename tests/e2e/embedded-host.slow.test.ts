@@ -1,9 +1,8 @@
-import { execFile, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { reserveUrl, scratchDirectory } from "@kvorum/base/testing";
+import { reserveUrl, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { DEADLINE_MS } from "../support/deadline.ts";
 import { diskEngines } from "../support/engines.ts";
@@ -25,7 +24,7 @@ async function runHost(program: string, { cwd, flags = [], env }: Host): Promise
   const source = `const { startEmbedded } = await import(${built("index")});\n${program}`;
   writeFileSync(join(cwd, "host.mjs"), source);
   const args = flags.includes("--input-type=module") ? ["--eval", source] : ["host.mjs"];
-  const { stdout } = await promisify(execFile)(process.execPath, [...flags, ...args], {
+  const { stdout } = await runProgram(process.execPath, [...flags, ...args], {
     cwd,
     env: { ...process.env, ...env },
     timeout: DEADLINE_MS,

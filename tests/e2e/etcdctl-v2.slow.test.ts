@@ -1,13 +1,12 @@
-import { execFile, execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { promisify } from "node:util";
+import { runProgram, spawnProgram } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect } from "vitest";
 import { findOnPath, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { testUnless } from "../support/skip.ts";
 
 /** etcd's own tool in its old form, which releases before 3.6 have. */
 
-const run = promisify(execFile);
 const env = { ...process.env, ETCDCTL_API: "2" };
 const needsEtcdctl = testUnless(hasV2() ? undefined : "no etcdctl with the v2 API on PATH");
 
@@ -32,12 +31,15 @@ const argumentsOf = (args: readonly string[]) => [
 ];
 
 async function ctl(...args: string[]): Promise<string> {
-  return (await run("etcdctl", argumentsOf(args), { env })).stdout;
+  return (await runProgram("etcdctl", argumentsOf(args), { env })).stdout;
 }
 
 /** What a command prints that goes on until it has printed `lines` lines. */
 async function follow(lines: number, args: readonly string[], act: () => Promise<unknown>) {
-  const child = spawn("etcdctl", argumentsOf(args), { env, stdio: ["ignore", "pipe", "ignore"] });
+  const child = spawnProgram("etcdctl", argumentsOf(args), {
+    env,
+    stdio: ["ignore", "pipe", "ignore"],
+  });
   const exited = once(child, "exit");
   let text = "";
   child.stdout.setEncoding("utf8");

@@ -1,8 +1,6 @@
-import { execFile, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import {
   findEtcd,
@@ -17,7 +15,6 @@ import { takenInTurn } from "../support/turns.ts";
 
 /** The real etcdctl against a node on each engine. */
 
-const run = promisify(execFile);
 const etcdctl = findOnPath("etcdctl");
 const needsEtcdctl = testUnless(etcdctl === undefined ? "no etcdctl on PATH" : undefined);
 const etcd = findEtcd();
@@ -40,11 +37,11 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engi
   afterAll(() => node.stop());
 
   const ctl = async (...args: string[]): Promise<string> =>
-    (await run("etcdctl", ["--endpoints", node.endpoint, ...args], { env })).stdout;
+    (await runProgram("etcdctl", ["--endpoints", node.endpoint, ...args], { env })).stdout;
   const ctlFails = async (...args: string[]): Promise<string> => {
-    const outcome = await run("etcdctl", ["--endpoints", node.endpoint, ...args], { env }).catch(
-      (error: { stderr: string }) => error.stderr,
-    );
+    const outcome = await runProgram("etcdctl", ["--endpoints", node.endpoint, ...args], {
+      env,
+    }).catch((error: { stderr: string }) => error.stderr);
     expect(typeof outcome, `etcdctl ${args.join(" ")} should have failed`).toBe("string");
     return String(outcome);
   };
@@ -86,7 +83,7 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engi
     await ctl("put", "t", "1");
     const input = 'value("t") = "1"\n\nput t 2\nget t\n\nput t 3\n\n';
     const output = await new Promise<string>((resolve, reject) => {
-      const child = spawn("etcdctl", ["--endpoints", node.endpoint, "txn"], { env });
+      const child = spawnProgram("etcdctl", ["--endpoints", node.endpoint, "txn"], { env });
       let text = "";
       child.stdout.setEncoding("utf8").on("data", (part: string) => {
         text += part;
@@ -103,7 +100,7 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engi
     const from = await revision();
     await ctl("put", "w", "2");
     await ctl("del", "w");
-    const child = spawn(
+    const child = spawnProgram(
       "etcdctl",
       ["--endpoints", node.endpoint, "watch", "w", `--rev=${from}`, "--prev-kv"],
       { env },
@@ -175,12 +172,12 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engi
     await ctl("snapshot", "save", file);
     expect(existsSync(file)).toBe(true);
     const asked = ["snapshot", "status", file, "-w", "json"];
-    const status = (await run(findRestorer(etcd!), asked, { env })).stdout;
+    const status = (await runProgram(findRestorer(etcd!), asked, { env })).stdout;
     expect(JSON.parse(status).revision).toBe(await revision());
     const hash = JSON.parse(await ctl("endpoint", "hashkv", "-w", "json"))[0].HashKV.hash;
     const dataDir = join(directory, "restored");
     const peer = "http://127.0.0.1:1";
-    await run(
+    await runProgram(
       findRestorer(etcd!),
       [
         ...["snapshot", "restore", file, "--data-dir", dataDir],
@@ -190,7 +187,7 @@ describe.each(takenInTurn(["lmdb", "leveldb", "sqlite"]))("etcdctl on %s", (engi
     );
     const real = await startEtcd(etcd!, { dataDir });
     try {
-      const restored = await run(
+      const restored = await runProgram(
         "etcdctl",
         ["--endpoints", real.endpoint, "endpoint", "hashkv", "-w", "json"],
         { env },

@@ -1,5 +1,6 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
+import { spawnProgram } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { findOnPath, type ServerProcess, startKvorum } from "../support/processes.ts";
@@ -35,7 +36,7 @@ class Run {
       ETCDCTL_DIAL_TIMEOUT: "60s",
       ETCDCTL_COMMAND_TIMEOUT: "60s",
     };
-    this.#child = spawn(etcdctl!, ["--endpoints", node.endpoint, ...args], { env });
+    this.#child = spawnProgram(etcdctl!, ["--endpoints", node.endpoint, ...args], { env });
     this.#child.stdout!.on("data", (chunk: Buffer) => {
       this.out += chunk.toString();
     });

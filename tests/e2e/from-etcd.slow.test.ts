@@ -1,8 +1,6 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect } from "vitest";
 import {
   findEtcd,
@@ -17,7 +15,6 @@ import { takenInTurn } from "../support/turns.ts";
 
 /** A snapshot of the real etcd, restored into each engine and served with the same hash. */
 
-const run = promisify(execFile);
 const KVORUMUTL = fileURLToPath(new URL("../../packages/ctl/bin/kvorumutl.js", import.meta.url));
 const etcd = findEtcd();
 const etcdctl = findOnPath("etcdctl");
@@ -42,7 +39,7 @@ describe("a snapshot of the real etcd", () => {
     hash = (await rpc.call(maintenance.hashKV, { revision: 0 })).hash;
     rpc.close();
     file = join(scratchDirectory("from-etcd"), "etcd.snap");
-    await run(etcdctl, ["--endpoints", real.endpoint, "snapshot", "save", file], {
+    await runProgram(etcdctl, ["--endpoints", real.endpoint, "snapshot", "save", file], {
       env: { ...process.env, ETCDCTL_API: "3", ETCDCTL_DIAL_TIMEOUT: "60s" },
     });
   });
@@ -52,7 +49,7 @@ describe("a snapshot of the real etcd", () => {
     needsEtcd(`is restored into ${engine} and served, hash for hash`, async () => {
       const dataDir = join(scratchDirectory("restored"), "data");
       const peer = "http://127.0.0.1:1";
-      await run(KVORUMUTL, [
+      await runProgram(KVORUMUTL, [
         ...["snapshot", "restore", file, "--backend", engine, "--data-dir", dataDir],
         "--bump-revision=0",
         ...["--initial-cluster", `default=${peer}`, "--initial-advertise-peer-urls", peer],

@@ -1,18 +1,13 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { backupMetrics } from "../support/backup.ts";
 import { startKvorum } from "../support/processes.ts";
 import { deleteRange, kv, lease, put, Rpc, range } from "../support/rpc.ts";
 
 const run = (tool: string, args: readonly string[]) =>
-  promisify(execFile)(
-    fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url)),
-    args,
-  );
+  runProgram(fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url)), args);
 /** A restore writes a checkpoint from 32 MiB on. */
 const MEBIBYTES = 40;
 const LEASE = 7n;

@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
@@ -40,7 +39,9 @@ const FAMILY = `
 async function startHolder(name: string, { script = FAMILY, ttlSeconds = 60 } = {}) {
   const cwd = scratchDirectory("lost-lock");
   const words = ["--endpoints", node.endpoint, "--dial-timeout=60s", "lock", `--ttl=${ttlSeconds}`];
-  const holder = spawn(process.execPath, [CTL, ...words, name, "--", "sh", "-c", script], { cwd });
+  const holder = spawnProgram(process.execPath, [CTL, ...words, name, "--", "sh", "-c", script], {
+    cwd,
+  });
   const finish = () => writeFileSync(join(cwd, "end"), "");
   onTestFinished(() => {
     finish();

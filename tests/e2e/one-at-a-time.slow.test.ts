@@ -1,8 +1,7 @@
-import { execFile, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 
 const script = new URL("../../scripts/one-at-a-time.mjs", import.meta.url).href;
@@ -21,7 +20,7 @@ test("builds in one checkout take turns, also after one that was killed", async 
   mkdirSync(join(cwd, "claims"));
   writeFileSync(join(cwd, "claims", String(spawnSync("true").pid)), "");
   const args = ["--input-type=module", "-e", BUILD];
-  await Promise.all([1, 2, 3].map(() => promisify(execFile)(process.execPath, args, { cwd })));
+  await Promise.all([1, 2, 3].map(() => runProgram(process.execPath, args, { cwd })));
   expect(readFileSync(join(cwd, "log"), "utf8")).toBe("begin end ".repeat(3));
   expect(readdirSync(join(cwd, "claims"))).toEqual([]);
 });

@@ -1,10 +1,8 @@
-import { execFile } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { createPrng } from "@kvorum/base";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { kvorumOn, TestCluster } from "../support/cluster.ts";
 import { promoted } from "../support/cluster-faults.ts";
@@ -26,7 +24,7 @@ const ENGINES = process.env.KVORUM_POWER_BACKENDS?.split(",") ?? diskEngines();
 
 function run(tool: "kvorumctl" | "kvorumutl", ...args: string[]) {
   const path = fileURLToPath(new URL(`../../packages/ctl/bin/${tool}.js`, import.meta.url));
-  return promisify(execFile)(path, args);
+  return runProgram(path, args);
 }
 
 const prng = createPrng(1);

@@ -1,9 +1,7 @@
-import { execFile, spawn } from "node:child_process";
 import { createRequire } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { findOnPath, launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
 import { kv, maintenance, put, Rpc } from "../support/rpc.ts";
@@ -45,7 +43,7 @@ describe("a hangup", () => {
   test("leaves a watch of kvorumctl alone that was started with nohup", async () => {
     const node = await start();
     const args = [KVORUMCTL, "--endpoints", node.endpoint, "watch", "k", "--rev", "1"];
-    const watch = spawn("nohup", args, { stdio: ["ignore", "pipe", "ignore"] });
+    const watch = spawnProgram("nohup", args, { stdio: ["ignore", "pipe", "ignore"] });
     let output = "";
     watch.stdout.on("data", (bytes) => {
       output += bytes;
@@ -119,7 +117,7 @@ describe("SIGUSR1", () => {
     const node = await start("env", "NODE_OPTIONS=--inspect-port=127.0.0.1:0");
     const env = { ...process.env, NODE_OPTIONS: "--inspect-port=127.0.0.1:0" };
     const args = ["--endpoints", node.endpoint, "watch", "k", "--rev", "1"];
-    const watch = spawn(KVORUMCTL, args, { env });
+    const watch = spawnProgram(KVORUMCTL, args, { env });
     onTestFinished(() => void watch.kill("SIGKILL"));
     let output = "";
     for (const stream of [watch.stdout, watch.stderr]) {
@@ -145,7 +143,7 @@ describe("SIGUSR1", () => {
       while (url() === undefined) await new Promise(setImmediate);
       process.on("exit", () => console.log(typeof url()));`;
     const env = { ...process.env, NODE_OPTIONS: `${withScript(script)} ${flag}` };
-    const { stdout } = await promisify(execFile)(KVORUMCTL, ["version"], { env });
+    const { stdout } = await runProgram(KVORUMCTL, ["version"], { env });
     expect(stdout.trim().split("\n").at(-1)).toBe(type);
   });
 });

@@ -1,9 +1,9 @@
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { owned, scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { startEmbedded } from "@kvorum/server";
 import { expect } from "vitest";
 import { useSmallSegments } from "../../packages/server/src/data-dir/testing/small-segments.ts";
@@ -82,7 +82,7 @@ async function waitingConversion() {
   const { home, dataDir, flags } = await stoppedMember("leveldb");
   const gate = join(dataDir, "gate");
   fs.writeFileSync(gate, "");
-  const child = owned(spawn(KVORUMUTL, ["convert", ...flags, "--backend", GATED]));
+  const child = spawnProgram(KVORUMUTL, ["convert", ...flags, "--backend", GATED]);
   const isBuilding = () => below(dataDir).some((path) => /db-\w+\/./.test(path));
   await expect.poll(isBuilding).toBe(true);
   const ended = once(child, "exit");

@@ -1,9 +1,8 @@
-import { execFile, spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -42,7 +41,7 @@ test.each([
 
 test("kvorum cluster serves on three members until Ctrl-C", async () => {
   const args = ["cluster", "--base-port=0", "--data-dir", scratchDirectory("cluster")];
-  const child = spawn(process.execPath, [kvorum, ...args, "--backends=lmdb,leveldb,memory"]);
+  const child = spawnProgram(process.execPath, [kvorum, ...args, "--backends=lmdb,leveldb,memory"]);
   onTestFinished(() => void child.kill());
   let output = "";
   child.stdout.on("data", (text) => (output += text));
@@ -58,7 +57,7 @@ test("kvorum cluster serves on three members until Ctrl-C", async () => {
 test("the example of a job queue does each job once across a kill", async () => {
   const example = fileURLToPath(new URL("../../examples/job-queue.mjs", import.meta.url));
   const ports = await Promise.all([0, 1, 2].map(() => reservePort()));
-  const { stdout } = await promisify(execFile)(process.execPath, [example, ports.join(",")]);
+  const { stdout } = await runProgram(process.execPath, [example, ports.join(",")]);
   expect(stdout).toMatch(/ leads\n.*-- killing .* leads\n.*all 12 jobs are done\n$/s);
   const done = stdout.match(/job \d+$/gm)!;
   expect(new Set(done).size).toBe(done.length);

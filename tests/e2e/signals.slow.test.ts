@@ -1,8 +1,7 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { fileURLToPath } from "node:url";
-import { reservePort } from "@kvorum/base/testing";
+import { reservePort, spawnProgram } from "@kvorum/base/testing";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { SIGNAL_ECHO_MS } from "../../packages/base/src/node/signals.ts";
 import { launchKvorum, type ServerProcess, startKvorum } from "../support/processes.ts";
@@ -123,7 +122,13 @@ test("kvorumctl releases its lock although npx doubles Ctrl-C", async ({ skip })
   vi.stubEnv("npm_lifecycle_event", "npx");
   const node = await start("memory");
   const command = fileURLToPath(new URL("../../dist/bin/kvorumctl.cjs", import.meta.url));
-  const holder = spawn(process.execPath, [command, "--endpoints", node.endpoint, "lock", "a"]);
+  const holder = spawnProgram(process.execPath, [
+    command,
+    "--endpoints",
+    node.endpoint,
+    "lock",
+    "a",
+  ]);
   onTestFinished(() => void holder.kill("SIGKILL"));
   const exited = once(holder, "exit");
   await once(holder.stdout, "data");

@@ -1,8 +1,7 @@
-import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { runProgram, spawnProgram } from "@kvorum/base/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { startKvorum } from "../support/processes.ts";
 
@@ -16,7 +15,7 @@ server.listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => console.log(Stri
  * nobody.
  */
 async function silentHost(): Promise<string> {
-  const listener = spawn(process.execPath, ["-e", LISTENER]);
+  const listener = spawnProgram(process.execPath, ["-e", LISTENER]);
   const port = Number(String((await once(listener.stdout, "data"))[0]));
   listener.kill("SIGSTOP");
   const sockets = Array.from({ length: 4 }, () => connect(port, "127.0.0.1").on("error", () => {}));
@@ -33,7 +32,7 @@ test("kvorumctl uses another endpoint, and ends, beside a host that is cut off",
   onTestFinished(async () => void (await node.stop("SIGKILL")));
   const endpoints = `${await silentHost()},${node.endpoint}`;
   const args = [KVORUMCTL, "--endpoints", endpoints, "put", "k", "v"];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
+  const { stdout } = await runProgram(process.execPath, args, { timeout: 60_000 });
   expect(stdout).toBe("OK\n");
 });
 
@@ -43,7 +42,7 @@ async function outputOf(endpoints: string[], program: string): Promise<string> {
     const client = new Client({ endpoints: ${JSON.stringify(endpoints)} });
     ${program}`;
   const args = ["--input-type=module", "-e", code];
-  return (await promisify(execFile)(process.execPath, args, { timeout: 60_000 })).stdout;
+  return (await runProgram(process.execPath, args, { timeout: 60_000 })).stdout;
 }
 
 test("a program lives while its client has a call, and ends without closing the client", async () => {

@@ -1,8 +1,6 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 import { kvorumctl } from "../../packages/ctl/src/ctl/kvorumctl-tool.ts";
 import { run } from "../../packages/ctl/src/test-support.ts";
@@ -14,7 +12,7 @@ const STRICT = ["--strict", "--module", "nodenext", "--target", "es2023", "--typ
 
 test("the types of the example in TypeScript are right", async () => {
   const flags = ["--ignoreConfig", "--noEmit", "--erasableSyntaxOnly", ...STRICT, EXAMPLE];
-  await promisify(execFile)(join(root, "node_modules/.bin/tsc"), flags, { cwd: root });
+  await runProgram(join(root, "node_modules/.bin/tsc"), flags, { cwd: root });
 });
 
 test("a member serves with it", async () => {

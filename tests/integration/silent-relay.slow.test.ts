@@ -1,4 +1,3 @@
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import {
@@ -9,11 +8,10 @@ import {
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { openTarget } from "@kvorum/backup";
 import { messageOf } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { Client } from "@kvorum/client";
 import { readMetrics } from "@kvorum/client/relay";
 import { MessageType } from "@kvorum/raft";
@@ -115,7 +113,7 @@ const CALLERS: Record<string, (url: string) => Promise<string>> = {
   // This verb has no --command-timeout.
   kvorumctl: (url) =>
     failureOf(
-      promisify(execFile)(KVORUMCTL, [
+      runProgram(KVORUMCTL, [
         `--endpoints=${url}`,
         "snapshot",
         "save",

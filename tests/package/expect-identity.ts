@@ -1,10 +1,9 @@
-import { execFile, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { promisify } from "node:util";
 import type { Build } from "@kvorum/base/node";
-import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
+import { intoThreads, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { launchServer, startEtcd } from "../support/processes.ts";
 import { kv, put, Rpc } from "../support/rpc.ts";
@@ -12,7 +11,6 @@ import { kv, put, Rpc } from "../support/rpc.ts";
 /** What holds for each kind of install. `bin` is the folder with its commands. */
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const run = promisify(execFile);
 
 /** What a build of the sources in `folder` must call itself. */
 export function identify(folder = root, env = process.env): Build {
@@ -24,7 +22,7 @@ export function identify(folder = root, env = process.env): Build {
 
 export async function expectBuildNamed(bin: string, { version, commit }: Build): Promise<void> {
   for (const command of ["kvorum", "kvorumctl", "kvorumutl", "kvorum-bench"]) {
-    const { stdout } = await run(join(bin, command), ["--version"]);
+    const { stdout } = await runProgram(join(bin, command), ["--version"]);
     const lines = stdout.toLowerCase().split("\n");
     expect(lines).toContain(`${command} version: ${version}`);
     expect(lines).toContain(`git sha: ${commit}`);
@@ -113,8 +111,8 @@ export async function expectPagesNamed(bin: string): Promise<void> {
   await expect.poll(member.log).toContain(".md");
   const texts = [
     member.log(),
-    (await run(join(bin, "kvorum-bench"), ["--help"])).stdout,
-    await run(join(bin, "kvorumutl"), ["check-engine", engine]).then(String, failure),
+    (await runProgram(join(bin, "kvorum-bench"), ["--help"])).stdout,
+    await runProgram(join(bin, "kvorumutl"), ["check-engine", engine]).then(String, failure),
   ];
   for (const text of texts) {
     const [page = ""] = /[^\s(]*docs\/[\w/-]+\.md/.exec(text) ?? [];

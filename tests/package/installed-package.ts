@@ -1,11 +1,9 @@
 // Installs the package in a folder of its own, as its users do, and tries it there.
 
-import { execFile } from "node:child_process";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect } from "vitest";
 import { startEtcd } from "../support/processes.ts";
 import { enterConsole, startServedConsole } from "../support/served-console.ts";
@@ -19,7 +17,7 @@ export async function run(
   command: string,
   args: readonly string[],
 ): Promise<string> {
-  const { stdout } = await promisify(execFile)(command, args, { cwd: folder });
+  const { stdout } = await runProgram(command, args, { cwd: folder });
   return stdout;
 }
 

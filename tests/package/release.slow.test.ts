@@ -1,4 +1,3 @@
-import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import {
   mkdirSync,
@@ -11,8 +10,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { enterConsole, startServedConsole } from "../support/served-console.ts";
 import {
@@ -26,7 +24,6 @@ import {
 /** The archive for machines without Node, in an environment that has none. */
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const run = promisify(execFile);
 /** It takes the runtime from the registry. */
 const RELEASE_MAX_MS = 600_000;
 const isForHere = process.platform === "linux" && ["x64", "arm64"].includes(process.arch);
@@ -36,20 +33,20 @@ describe.skipIf(!isForHere)("the archive", () => {
   let folder: string;
   let env: NodeJS.ProcessEnv;
   const command = (name: string, ...args: readonly string[]) =>
-    run(join(folder, name), args, { env });
+    runProgram(join(folder, name), args, { env });
 
   beforeAll(async () => {
     const place = scratchDirectory("release");
     const release = [process.execPath, join(root, "scripts/package/release.mjs")];
     // The weakest compression takes a third of the time.
-    await run("sh", ["-c", 'umask 077; GZIP=-1 exec "$0" "$1"', ...release], { cwd: place });
+    await runProgram("sh", ["-c", 'umask 077; GZIP=-1 exec "$0" "$1"', ...release], { cwd: place });
     const [archive] = readdirSync(place);
-    await run("tar", ["-xpzf", archive!], { cwd: place });
+    await runProgram("tar", ["-xpzf", archive!], { cwd: place });
     folder = join(place, archive!.replace(".tar.gz", ""));
     const path = join(place, "path");
     mkdirSync(path);
     for (const tool of ["sh", "dirname", "readlink", "uname"]) {
-      const { stdout } = await run("sh", ["-c", `command -v ${tool}`]);
+      const { stdout } = await runProgram("sh", ["-c", `command -v ${tool}`]);
       symlinkSync(stdout.trim(), join(path, tool));
     }
     env = { PATH: path };
@@ -71,7 +68,7 @@ describe.skipIf(!isForHere)("the archive", () => {
     symlinkSync(join(folder, "etcd-bin", "etcd"), link);
     const data = [`--data-dir=${join(folder, "data")}`, `--initial-cluster=default=http://${peer}`];
     const args = [...data, ...urls, ...peers, "--backend=sqlite?values=zstd", "--log-level=error"];
-    const server = spawn(link, args, { env, stdio: "inherit" });
+    const server = spawnProgram(link, args, { env, stdio: "inherit" });
     try {
       const ask = (...words: string[]) => command("kvorumctl", "--endpoints", client!, ...words);
       await expect
@@ -113,7 +110,7 @@ describe.skipIf(!isForHere)("the archive", () => {
   });
 
   test("can be read by every user, whatever the umask of its maker", async () => {
-    const { stdout } = await run("find", [
+    const { stdout } = await runProgram("find", [
       folder,
       "-name",
       "data",
@@ -130,7 +127,9 @@ describe.skipIf(!isForHere)("the archive", () => {
   test("refuses a folder whose name would hide its Node", async () => {
     renameSync(folder, `${folder}:a`);
     onTestFinished(() => renameSync(`${folder}:a`, folder));
-    await expect(run(`${folder}:a/kvorumctl`, ["version"], { env })).rejects.toThrow("has a colon");
+    await expect(runProgram(`${folder}:a/kvorumctl`, ["version"], { env })).rejects.toThrow(
+      "has a colon",
+    );
   });
 
   test("has the licences of the runtime and of what is bundled", () => {

@@ -1,11 +1,10 @@
-import { type ChildProcess, execFile, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { constants, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { testUnless } from "../support/skip.ts";
 
@@ -52,7 +51,7 @@ function packageWith(command: string): string {
 async function put(cwd: string): Promise<string> {
   const args = ["--endpoints", "unix://c:1", "--command-timeout", "30s", "put", "k", "v"];
   const ctl = inRepository("dist/bin/kvorumctl.cjs");
-  return (await promisify(execFile)(process.execPath, [ctl, ...args], { cwd })).stdout;
+  return (await runProgram(process.execPath, [ctl, ...args], { cwd })).stdout;
 }
 
 testOnLinux.each(["stderr", "/dev/stderr"])(
@@ -61,7 +60,7 @@ testOnLinux.each(["stderr", "/dev/stderr"])(
     const cwd = scratchDirectory("streams");
     const script = 'head -c 10000000 /dev/zero >&2 & exec "$@"';
     const args = ["-c", script, "sh", process.execPath, ...MEMBER, "--log-outputs", output];
-    const member = spawn("sh", args, { cwd });
+    const member = spawnProgram("sh", args, { cwd });
     killAfterTest(member);
     onTestFinished(() => void member.stderr.destroy());
     expect(await put(cwd)).toBe("OK\n");
@@ -76,7 +75,7 @@ testWithTerminal.each(["stderr", "/dev/tty"])(
     const words = [process.execPath, ...MEMBER, "--log-outputs", output];
     const command = `read line; exec ${words.map((word) => `'${word}'`).join(" ")}`;
     // The member ends with its terminal.
-    const terminal = spawn("script", ["-qc", command, "/dev/null"], { cwd });
+    const terminal = spawnProgram("script", ["-qc", command, "/dev/null"], { cwd });
     killAfterTest(terminal);
     // Ctrl-S, and the line that lets the member start.
     terminal.stdin.write("\x13\n");
@@ -105,7 +104,7 @@ testWithTerminal("a write to another user's full terminal returns", async () => 
   writeFileSync(join(cwd, "ended"), "");
   // script(1) reads the terminal, so it is stopped first.
   const command = `kill -STOP $PPID; exec '${process.execPath}' fill.cjs`;
-  killAfterTest(spawn("script", ["-qc", command, "/dev/null"], { cwd }));
+  killAfterTest(spawnProgram("script", ["-qc", command, "/dev/null"], { cwd }));
   await expect.poll(() => readFileSync(join(cwd, "ended"), "utf8")).toBe("EAGAIN");
 });
 
@@ -117,7 +116,7 @@ process.stderr.write("running");`;
 testOnLinux.each(["short", "long"])("a %s command's output waits for its reader", async (run) => {
   const cwd = packageWith(COMMAND);
   const args = ["-e", `require("./start.cjs").start("one.js", "${run}")`];
-  const child = spawn(process.execPath, args, { cwd, env: {} });
+  const child = spawnProgram(process.execPath, args, { cwd, env: {} });
   killAfterTest(child);
   expect(String(await once(child.stderr, "data"))).toBe("running");
   expect(isNonBlocking(child.pid!, 1)).toBe(false);

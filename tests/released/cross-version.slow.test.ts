@@ -1,11 +1,9 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import { Archive, openTarget } from "@kvorum/backup";
 import { nodeClock } from "@kvorum/base/node";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished } from "vitest";
 import { asRoot, backupJson, type Call, enableAuth, readState } from "../support/backup.ts";
 import { archived, Load, restoredState } from "../support/backup-drill.ts";
@@ -144,7 +142,7 @@ async function releaseOfBase(url: string): Promise<string> {
 async function restoredByPrevious(bin: string, url: string, revision: number) {
   const dataDir = join(scratchDirectory("restored"), "data");
   const args = ["backup", "restore", url, "--to-revision", `${revision}`, "--data-dir", dataDir];
-  await promisify(execFile)(join(bin, "kvorumutl.cjs"), [...args, "--bump-revision=0"]);
+  await runProgram(join(bin, "kvorumutl.cjs"), [...args, "--bump-revision=0"]);
   // A long election timeout keeps short leases from expiring before they are read.
   const options = { dataDir, args: ["--election-timeout", "50000"] };
   const node = await startEtcd(join(bin, "kvorum.cjs"), options);

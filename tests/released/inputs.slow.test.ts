@@ -1,16 +1,13 @@
-import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type ServerProcess, startKvorum } from "../support/processes.ts";
 
 /** Unusual inputs with which the release did what was asked. They may get a warning, but no refusal. */
 
 const built = (path: string) => fileURLToPath(new URL(`../../packages/${path}`, import.meta.url));
-const run = promisify(execFile);
 const cwd = scratchDirectory("inputs");
 let node: ServerProcess;
 
@@ -26,7 +23,7 @@ function shell(script: string) {
   const flags = `--endpoints=${node.endpoint} --dial-timeout=60s --command-timeout=60s`;
   const ctl = `ctl() { "$0" ${flags} "$@"; }`;
   const tools = [built("ctl/bin/kvorumctl.js"), built("ctl/bin/kvorumutl.js")];
-  return run("sh", ["-ec", `${ctl}; ${script}`, ...tools], { cwd });
+  return runProgram("sh", ["-ec", `${ctl}; ${script}`, ...tools], { cwd });
 }
 
 test("a member serves with few descriptors and a typographic mark in its path", () => {
@@ -57,7 +54,7 @@ test("an embedded member takes an empty dataDir for the default", async () => {
     .then(({ startEmbedded }) => startEmbedded({ dataDir: "" }))
     .then((server) => server.stop())`;
   const args = ["-e", program, built("server/src/embed.ts")];
-  const { stderr } = await run(process.execPath, args, { cwd });
+  const { stderr } = await runProgram(process.execPath, args, { cwd });
   expect(stderr).toContain("dataDir is empty");
   expect(existsSync(join(cwd, "default.etcd"))).toBe(true);
 });

@@ -1,15 +1,14 @@
-import { execFile, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { runProgram } from "@kvorum/base/testing";
 
 /** The release that users upgrade from. It changes when the version in package.json rises. */
 export const PREVIOUS = { commit: "b35481b93459447175305a1a0521f2e54df1afcb", version: "0.7.0" };
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const folder = join(root, ".kvorum", `release-${PREVIOUS.commit.slice(0, 7)}`);
-const run = promisify(execFile);
 
 /** Why this checkout's history lacks the previous release; undefined if it has it. */
 export function whyNoHistory(): string | undefined {
@@ -33,11 +32,11 @@ export async function buildPreviousRelease(): Promise<string> {
     const archive = join(folder, "sources.tar");
     // Tools that search this checkout for tests or settings must not find a second set.
     const paths = [".", ":!tests", ":!docs", ":!*.test.ts", ":!biome.json", ":!vitest.config.ts"];
-    await run("git", ["archive", "-o", archive, PREVIOUS.commit, ...paths], { cwd: root });
-    await run("tar", ["-xf", archive], { cwd: folder });
+    await runProgram("git", ["archive", "-o", archive, PREVIOUS.commit, ...paths], { cwd: root });
+    await runProgram("tar", ["-xf", archive], { cwd: folder });
     rmSync(archive);
     await installLibraries();
-    await run(process.execPath, [join("scripts", "package", "build.mjs")], { cwd: folder });
+    await runProgram(process.execPath, [join("scripts", "package", "build.mjs")], { cwd: folder });
     writeFileSync(done, "");
   }
   return join(folder, "dist", "bin");
@@ -53,7 +52,7 @@ async function installLibraries(): Promise<void> {
     for (const path of ["node_modules", join("bench", "node_modules")]) {
       symlinkSync(join(root, path), join(folder, path));
     }
-  } else await run("npm", ["ci", "--include=dev", "--prefer-offline"], { cwd: folder });
+  } else await runProgram("npm", ["ci", "--include=dev", "--prefer-offline"], { cwd: folder });
 }
 
 function pinnedLibraries(checkout: string): string[] {

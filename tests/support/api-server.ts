@@ -1,4 +1,4 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { generateKeyPairSync, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { eventually } from "./cluster.ts";
 import { findOnPath } from "./processes.ts";
 
@@ -43,9 +43,10 @@ export async function startApiServer(
     ...["--service-account-issuer=https://127.0.0.1", "--service-cluster-ip-range=10.96.0.0/12"],
     ...["--token-auth-file=tokens", ...flags],
   ];
-  const child: ChildProcess = owned(
-    spawn(executable, args, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] }),
-  );
+  const child: ChildProcess = spawnProgram(executable, args, {
+    cwd: directory,
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   const [log, exited] = [text(child.stderr!), once(child, "exit")];
   const ask: ApiServer["ask"] = async (method, path, body) => {
     const ca = readFileSync(join(directory, "apiserver.crt"));

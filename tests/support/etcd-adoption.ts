@@ -1,9 +1,8 @@
-import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
+import { runProgram } from "@kvorum/base/testing";
 import { findV2Etcd, isBefore37 } from "./etcd-release.ts";
 import { findEtcd } from "./processes.ts";
 import { testUnless } from "./skip.ts";
@@ -28,7 +27,7 @@ export function etcdOf(release: "3.5" | "3.6" | "3.7" | "with v2"): {
 
 /** Runs kvorumutl. @returns what it prints */
 export async function utl(...args: string[]): Promise<string> {
-  return (await promisify(execFile)(KVORUMUTL, args)).stdout;
+  return (await runProgram(KVORUMUTL, args)).stdout;
 }
 
 export function convertToEtcd(dataDir: string, ...more: string[]): Promise<string> {

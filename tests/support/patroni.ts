@@ -1,10 +1,9 @@
-import { execFile, spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { chownSync, existsSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
-import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, runProgram, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { findOnPath } from "./processes.ts";
 
 /** A real Patroni with its PostgreSQL, on loopback. */
@@ -72,9 +71,10 @@ export async function startPatroni(name: string, etcd3: EtcdAccess): Promise<Pat
   };
   writeFileSync(join(directory, "patroni.yml"), JSON.stringify(config));
   const options = optionsIn(directory);
-  const child = owned(
-    spawn(program!, ["patroni.yml"], { ...options, stdio: ["ignore", "ignore", "pipe"] }),
-  );
+  const child = spawnProgram(program!, ["patroni.yml"], {
+    ...options,
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   const exited = once(child, "exit");
   let log = "";
   child.stderr.setEncoding("utf8").on("data", (text: string) => (log += text));
@@ -92,7 +92,7 @@ export async function startPatroni(name: string, etcd3: EtcdAccess): Promise<Pat
     },
     async sql(statement) {
       const args = ["-XAt", `postgresql://postgres@127.0.0.1:${port}/postgres`, "-c", statement];
-      return (await promisify(execFile)("psql", args, options)).stdout.trim();
+      return (await runProgram("psql", args, options)).stdout.trim();
     },
     // Only so does it also stop its PostgreSQL.
     async stop() {

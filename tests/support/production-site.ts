@@ -1,12 +1,12 @@
 // The commands of docs/operations/production.md, with three folders as the hosts.
 
-import { execFile } from "node:child_process";
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { parseEnv, promisify } from "node:util";
+import { parseEnv } from "node:util";
 import {
   reservePort,
+  runProgram,
   scratchDirectory,
   startProcess,
   type TestProcess,
@@ -15,7 +15,6 @@ import { expect, onTestFinished } from "vitest";
 import { whyNoCertificates } from "./cluster-certificates.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
-const run = promisify(execFile);
 
 export const HOSTS = ["a", "b", "c"];
 
@@ -82,7 +81,7 @@ export class Site {
   async bash(script: string, folder = ""): Promise<string> {
     const cwd = join(this.directory, folder);
     const env = { ...process.env, ETCDCTL_COMMAND_TIMEOUT: "60s" };
-    return (await run("bash", ["-ec", `${WITHOUT_ROOT}\n${script}`], { cwd, env })).stdout;
+    return (await runProgram("bash", ["-ec", `${WITHOUT_ROOT}\n${script}`], { cwd, env })).stdout;
   }
 
   /** Runs commands in the operator's own shell, which has the hosts' addresses. */

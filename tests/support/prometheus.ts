@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { fileURLToPath } from "node:url";
-import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { parse, stringify } from "yaml";
 import { eventually } from "./cluster.ts";
 import { findOnPath } from "./processes.ts";
@@ -68,9 +67,10 @@ export async function startPrometheus(job: object): Promise<Prometheus> {
     ...["--config.file=config.yaml", "--storage.tsdb.path=data"],
     `--web.listen-address=${address}`,
   ];
-  const child = owned(
-    spawn("prometheus", args, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] }),
-  );
+  const child = spawnProgram("prometheus", args, {
+    cwd: directory,
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   const [log, exited] = [text(child.stderr), once(child, "exit")];
   const query = async (expr: string) => {
     const body = new URLSearchParams({ query: expr });

@@ -1,11 +1,10 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { CreateBucketCommand, PutObjectCommand, S3Client } from "@aws-sdk/client-s3";
-import { owned, reservePort, scratchDirectory } from "@kvorum/base/testing";
+import { reservePort, scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { vi } from "vitest";
 import type { Certificates } from "./cluster-certificates.ts";
 import { findOnPath } from "./processes.ts";
@@ -58,8 +57,10 @@ export async function startS3(certificates?: Certificates): Promise<S3Server> {
     const { cert, key } = certificates;
     args.push(`-s3.port.https=${tlsPort}`, `-s3.cert.file=${cert}`, `-s3.key.file=${key}`);
   }
-  const child = spawn(findWeed()!, args, { cwd: directory, stdio: ["ignore", "ignore", "pipe"] });
-  owned(child);
+  const child = spawnProgram(findWeed()!, args, {
+    cwd: directory,
+    stdio: ["ignore", "ignore", "pipe"],
+  });
   let log = "";
   child.stderr.setEncoding("utf8").on("data", (text) => {
     log = (log + text).slice(-10_000);

@@ -1,6 +1,6 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
+import { spawnProgram } from "@kvorum/base/testing";
 
 /** `kvorumctl ui` as a process of its own. */
 export interface ServedConsole {
@@ -17,7 +17,7 @@ export async function startServedConsole(
   cwd?: string,
 ): Promise<ServedConsole> {
   const [file, ...first] = command;
-  const child = spawn(file!, [...first, "ui", "--no-browser", ...args], {
+  const child = spawnProgram(file!, [...first, "ui", "--no-browser", ...args], {
     stdio: ["ignore", "pipe", "inherit"],
     cwd,
   });

@@ -1,9 +1,8 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { readReport } from "../report/read-report.ts";
 import { renderMarkdown, renderText } from "../report/render.ts";
@@ -20,7 +19,7 @@ function start(...args: string[]) {
   const scratch = join(cwd, "scratch");
   mkdirSync(scratch);
   const env = { ...process.env, TMPDIR: scratch };
-  const child = spawn(process.execPath, [BENCH, ...args], { cwd, env, detached: true });
+  const child = spawnProgram(process.execPath, [BENCH, ...args], { cwd, env, detached: true });
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (text) => (output += text));
   const ended = once(child, "close").then(([code]) => ({ code, output }));

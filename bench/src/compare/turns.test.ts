@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { describe, expect, it, onTestFinished } from "vitest";
 import type { Host } from "./servers/host.ts";
 import { signalGroup, spawnGroup, suspendGroup } from "./servers/process-group.ts";
@@ -104,7 +103,9 @@ describe.runIf(isLinux)("servers that take turns", () => {
       const child = spawnGroup("sleep", ["100"]);
       await suspendGroup(child);
       console.log(String(child.pid));`;
-    const bench = spawn(process.execPath, ["--input-type=module", "-e", script], { cwd: tmpdir() });
+    const bench = spawnProgram(process.execPath, ["--input-type=module", "-e", script], {
+      cwd: tmpdir(),
+    });
     const pid = Number(String(await once(bench.stdout, "data")));
     expect(stateOf(pid)).toBe("T");
     bench.kill("SIGKILL");

@@ -1,4 +1,3 @@
-import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import * as fs from "node:fs";
@@ -6,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { etcdserverpb, leasepb } from "@kvorum/api";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { compressedShare, compresses, generatedData, snapshotData } from "../advise/advice-data.ts";
 import { shortenAdvice } from "../advise/test-script.ts";
@@ -194,7 +193,7 @@ it("compares on a snapshot's keys and values, and shows none of them", async () 
 it("keeps its copies private, and removes them after Ctrl-C", async () => {
   await save(times(20, (i) => ({ key: `k${i}`, value: "v" })));
   const bench = fileURLToPath(new URL("../../bin/kvorum-bench.js", import.meta.url));
-  const child = spawn(process.execPath, [bench, ...argsOf(...SHORT)], { stdio: "ignore" });
+  const child = spawnProgram(process.execPath, [bench, ...argsOf(...SHORT)], { stdio: "ignore" });
   const ended = once(child, "close");
   const session = () => join(scratch, fs.readdirSync(scratch)[0] ?? "none");
   await expect.poll(() => fs.existsSync(join(session(), "store"))).toBe(true);

@@ -1,10 +1,9 @@
-import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { promisify } from "node:util";
 import {
   launchSoleMember,
   reservePort,
+  runProgram,
   SERVES_WITHIN_MS,
   scratchDirectory,
   untilServing,
@@ -54,7 +53,7 @@ export async function startTestNode(scheme: "http" | "https" = "http"): Promise<
 /** The version line of the etcdctl on PATH; undefined when there is none. */
 export async function etcdctlVersion(): Promise<string | undefined> {
   try {
-    const { stdout } = await promisify(execFile)("etcdctl", ["version"], { env: etcdctlEnv() });
+    const { stdout } = await runProgram("etcdctl", ["version"], { env: etcdctlEnv() });
     return stdout.split("\n")[0];
   } catch {
     return undefined;

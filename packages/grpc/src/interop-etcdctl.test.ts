@@ -1,5 +1,4 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
+import { runProgram } from "@kvorum/base/testing";
 import { expect, it } from "vitest";
 import { startHarness } from "./testing/harness.ts";
 import type { Method } from "./types.ts";
@@ -8,7 +7,6 @@ import type { Method } from "./types.ts";
  * etcd's own client, written in Go: `etcdctl` on PATH or named by KVORUM_TEST_ETCDCTL. It gets a
  * canned response, since only the transport is at stake here.
  */
-const run = promisify(execFile);
 const command = process.env.KVORUM_TEST_ETCDCTL || "etcdctl";
 
 /** RangeResponse { header { revision: 7 }, kvs: [{ key: "foo", value: "bar" }], count: 1 } */
@@ -23,7 +21,7 @@ const RANGE_RESPONSE = Buffer.concat([
 
 async function hasEtcdctl(): Promise<boolean> {
   try {
-    await run(command, ["version"], { env: { ...process.env, ETCDCTL_API: "3" } });
+    await runProgram(command, ["version"], { env: { ...process.env, ETCDCTL_API: "3" } });
     return true;
   } catch {
     return false;
@@ -55,7 +53,7 @@ it.skipIf(!canRun)("etcdctl get", async () => {
     "--dial-timeout=60s",
     "--command-timeout=60s",
   ];
-  const etcdctl = (...args: string[]) => run(command, [...flags, ...args], { env });
+  const etcdctl = (...args: string[]) => runProgram(command, [...flags, ...args], { env });
   expect((await etcdctl("get", "foo")).stdout).toBe("foo\nbar\n");
   expect(seen[0]).toContain("foo");
   await expect(etcdctl("put", "foo", "bar")).rejects.toMatchObject({

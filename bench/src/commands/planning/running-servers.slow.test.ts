@@ -1,10 +1,9 @@
-import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { etcdserverpb } from "@kvorum/api";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { startServer } from "../../compare/servers/server-process.ts";
 import { kvorumTarget } from "../../compare/servers/target.ts";
@@ -104,7 +103,7 @@ it("leaves no generator at work when it is ended", async () => {
   const revision = async () => (await client.status()).header!.revision;
   const args = "--workloads put --no-fill --rate 200 --processes 2 --seconds 40".split(" ");
   const bin = fileURLToPath(new URL("../../../bin/kvorum-bench.js", import.meta.url));
-  const bench = spawn(process.execPath, [bin, ...args, "--endpoint", server.endpoint]);
+  const bench = spawnProgram(process.execPath, [bin, ...args, "--endpoint", server.endpoint]);
   await vi.waitFor(async () => expect(await revision()).toBeGreaterThan(1));
   bench.kill("SIGHUP");
   // The generators hold its pipes as long as they run.

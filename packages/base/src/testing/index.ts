@@ -8,7 +8,13 @@ export {
   untilServing,
 } from "./launch-member.ts";
 export { type IntegerField, Mutator, varint } from "./mutator.ts";
-export { endChildren, owned, startProcess, type TestProcess } from "./processes.ts";
+export {
+  endChildren,
+  runProgram,
+  spawnProgram,
+  startProcess,
+  type TestProcess,
+} from "./processes.ts";
 export { reservePort, reserveUrl } from "./reserve-port.ts";
 export { removeScratch, scratchDirectory } from "./scratch.ts";
 export { isSeedGiven, RELEASE_SCALE, scaled, testSeed, testSeeds } from "./seeds.ts";

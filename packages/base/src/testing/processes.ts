@@ -1,7 +1,8 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { scratchDirectory } from "./scratch.ts";
 
 const LOG_CHARACTERS_MAX = 400_000;
@@ -30,7 +31,7 @@ export function startProcess(
 ): TestProcess {
   const file = join(scratchDirectory("log"), "stderr");
   const writer = openSync(file, "a");
-  const child = owned(spawn(command, args, { stdio: ["ignore", "ignore", writer], env }));
+  const child = spawnProgram(command, args, { stdio: ["ignore", "ignore", writer], env });
   closeSync(writer);
   let reader: number | undefined = openSync(file, "r");
   let text = "";
@@ -64,8 +65,18 @@ export function startProcess(
   return { child, exited, log, stop };
 }
 
-/** Registers a child that a test has spawned itself, so that it doesn't outlast the test file. */
-export function owned<Child extends ChildProcess>(child: Child): Child {
+/** Node's `spawn`, but the child is killed if it outlasts the test file. */
+export const spawnProgram = ((...args: Parameters<typeof spawn>) =>
+  owned(spawn(...args))) as typeof spawn;
+
+/** The same for `execFile` with a promise: it has the output, or rejects if the program fails. */
+export const runProgram = ((...args: Parameters<typeof execFile.__promisify__>) => {
+  const result = promisify(execFile)(...args);
+  owned(result.child);
+  return result;
+}) as typeof execFile.__promisify__;
+
+function owned<Child extends ChildProcess>(child: Child): Child {
   // A child that could not be started has no id, and no exit to wait for.
   if (child.pid === undefined) return child;
   running.add(child);

@@ -1,8 +1,7 @@
-import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { runProgram } from "./processes.ts";
 import { reservePort } from "./reserve-port.ts";
 
 const MODULE = new URL("./reserve-port.ts", import.meta.url).href;
@@ -21,7 +20,7 @@ test("no process gets a reserved port, although nothing listens on it", async ()
   const port = await reservePort();
   await expect(reservePort([port, port + 1])).rejects.toThrow("reserved or in use");
   const script = `await (await import("${MODULE}")).reservePort([${port}, ${port + 1}])`;
-  const other = promisify(execFile)(process.execPath, ["--input-type=module", "-e", script]);
+  const other = runProgram(process.execPath, ["--input-type=module", "-e", script]);
   await expect(other).rejects.toThrow(`all ports from ${port} to ${port} are reserved`);
 });
 

@@ -1,8 +1,7 @@
-import { execFile } from "node:child_process";
 import { generateKeyPairSync } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { runProgram } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.ts";
 import { run } from "../test-support.ts";
@@ -64,7 +63,7 @@ describe("a server with a certificate of its own making", () => {
       [`--cacert=${ca}`],
     ]) {
       const words = [`--endpoints=https://${node.endpoint}`, ...flags, "put", "a", "b"];
-      const { stdout } = await promisify(execFile)("etcdctl", words, { env: etcdctlEnv() });
+      const { stdout } = await runProgram("etcdctl", words, { env: etcdctlEnv() });
       expect(stdout).toBe("OK\n");
     }
   });

@@ -1,7 +1,6 @@
-import { execFile } from "node:child_process";
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
+import { runProgram } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { etcdctlEnv, etcdctlVersion, startTestNode, type TestNode } from "../test-node.ts";
 import { type Ran, type RunOptions, run } from "../test-support.ts";
@@ -181,7 +180,7 @@ test("a saved snapshot is whole, named at the end, and can be restored", async (
 
 test("a snapshot takes the place of no device or pipe", async () => {
   const pipe = join(node.directory, "pipe");
-  await promisify(execFile)("mkfifo", [pipe]);
+  await runProgram("mkfifo", [pipe]);
   expect(await ctl(["snapshot", "save", pipe])).toMatchObject({
     code: 5,
     err: `Error: ${pipe} is no file but a device, a pipe or a socket; name a file to create\n`,
@@ -286,11 +285,9 @@ describe.skipIf(etcdctl === undefined)(`as ${etcdctl} prints it`, () => {
     [["member", "list"]],
     [["alarm", "list"]],
   ])("%j", async (words) => {
-    const { stdout } = await promisify(execFile)(
-      "etcdctl",
-      ["--endpoints", node.endpoint, ...words],
-      { env: etcdctlEnv() },
-    );
+    const { stdout } = await runProgram("etcdctl", ["--endpoints", node.endpoint, ...words], {
+      env: etcdctlEnv(),
+    });
     expect(await out(...words)).toBe(stdout);
   });
 });

@@ -1,10 +1,10 @@
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { loadEngine } from "@kvorum/backends";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import {
   DATA_ELSEWHERE,
   ONE_LOG,
@@ -124,7 +124,7 @@ test("an engine that hangs fails the rule, and ends the check", async () => {
 test("a run that is cut off has printed the rules that it had checked", async () => {
   const directory = scratch();
   const args = ["check-engine", writeMutant(directory, []), "--only=new-store,member-kill"];
-  const child = spawn(process.execPath, [KVORUMUTL, ...args, `--scratch-dir=${directory}`]);
+  const child = spawnProgram(process.execPath, [KVORUMUTL, ...args, `--scratch-dir=${directory}`]);
   onTestFinished(() => void child.kill("SIGKILL"));
   let out = "";
   child.stdout.on("data", (chunk) => {
@@ -161,7 +161,7 @@ async function hangingOnDisk({ skip }: TestContext) {
   const directory = scratch();
   const args = ["check-engine", writeMutant(directory, SPINS_ON_DISK), "--only=durability"];
   const flags = [`--scratch-dir=${directory}`, `--step-timeout=${PATIENCE_MS}ms`];
-  const child = spawn(process.execPath, [KVORUMUTL, ...args, ...flags], { stdio: "ignore" });
+  const child = spawnProgram(process.execPath, [KVORUMUTL, ...args, ...flags], { stdio: "ignore" });
   onTestFinished(() => void child.kill("SIGKILL"));
   const pidFile = join(directory, "spinning");
   const pid = () => (existsSync(pidFile) ? readFileSync(pidFile, "utf8") : "");

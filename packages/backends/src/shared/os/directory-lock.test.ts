@@ -1,8 +1,8 @@
-import { execFileSync, spawn } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { beforeEach, expect, test } from "vitest";
 import { lockDirectory } from "./directory-lock.ts";
 import { loadTryLock } from "./load-try-lock.ts";
@@ -34,7 +34,7 @@ test("another process is kept out, and a killed one leaves no lock", async () =>
     await lockDirectory(${JSON.stringify(directory)});
     console.log("locked");
     setInterval(() => {}, 1000);`;
-  const child = spawn(process.execPath, ["--input-type=module", "-e", script], {
+  const child = spawnProgram(process.execPath, ["--input-type=module", "-e", script], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   await once(child.stdout, "data");

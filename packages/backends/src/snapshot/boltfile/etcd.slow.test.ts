@@ -1,10 +1,10 @@
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { createPrng } from "@kvorum/base";
 import { crc32c } from "@kvorum/base/checksum";
 import { nodeFileSystem } from "@kvorum/base/node";
-import { reserveUrl, scratchDirectory, testSeed } from "@kvorum/base/testing";
+import { reserveUrl, scratchDirectory, spawnProgram, testSeed } from "@kvorum/base/testing";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { checkBoltFile } from "./check.ts";
 import { readBoltFile } from "./read.ts";
@@ -124,7 +124,7 @@ describe.skipIf(tools === undefined)("with a real etcd", () => {
     const peer = await reserveUrl();
     const words = ["--data-dir", dataDir, "--listen-peer-urls", peer];
     words.push("--listen-client-urls", endpoint, "--advertise-client-urls", endpoint);
-    etcd = spawn(tools!.etcd, words, { env: toolEnvironment(), stdio: "ignore" });
+    etcd = spawnProgram(tools!.etcd, words, { env: toolEnvironment(), stdio: "ignore" });
     await vi.waitFor(() => etcdctl("endpoint", "health"));
   });
 

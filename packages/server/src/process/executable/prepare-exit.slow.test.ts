@@ -1,6 +1,6 @@
-import { execFileSync, spawn, spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { expect, test } from "vitest";
 
 const MODULE = new URL("./prepare-exit.ts", import.meta.url).href;
@@ -48,7 +48,7 @@ async function ends({ work = "", last = "", command = [] }: Life): Promise<numbe
       exit(3);
     }, 200);`;
   const [program = "", ...args] = [...command, process.execPath, "--input-type=module", "-e"];
-  const child = spawn(program, [...args, script], { stdio: ["ignore", "pipe", "ignore"] });
+  const child = spawnProgram(program, [...args, script], { stdio: ["ignore", "pipe", "ignore"] });
   let output = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => {
     output += text;

@@ -1,9 +1,8 @@
-import { execFile, execFileSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { closeSync, openSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { promisify } from "node:util";
-import { intoThreads, scratchDirectory } from "@kvorum/base/testing";
+import { intoThreads, runProgram, scratchDirectory } from "@kvorum/base/testing";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { hashNow, Passwords } from "./passwords.ts";
 
@@ -83,7 +82,7 @@ test("a library that can't be loaded is not taken for a wrong password", async (
   const program = `import(${JSON.stringify(built.href)}).then(({ Passwords }) =>
     new Passwords(4).matches("a", Buffer.from(${JSON.stringify(hashNow("a"))})).then(String, String),
   ).then(console.log)`;
-  const { stdout } = await promisify(execFile)(process.execPath, ["-r", preload, "-e", program]);
+  const { stdout } = await runProgram(process.execPath, ["-r", preload, "-e", program]);
   expect(stdout).toMatch(/the thread for passwords failed: .*EMFILE\. Raise the limit/);
 });
 

@@ -1,9 +1,9 @@
-import { type ChildProcess, spawn } from "node:child_process";
+import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { copyFileSync, mkdirSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
-import { scratchDirectory } from "@kvorum/base/testing";
+import { scratchDirectory, spawnProgram } from "@kvorum/base/testing";
 import { noise, revisionKey } from "@kvorum/conformance";
 import { expect, test } from "vitest";
 import type { Backend } from "../../../port/port.ts";
@@ -74,7 +74,9 @@ async function startReader(file: string): Promise<ChildProcess> {
     console.log(connection.prepare('SELECT count(*) FROM "key"').pluck().get());
     process.stdin.on("end", () => connection.close()).resume();`,
   );
-  const reader = spawn(process.execPath, [script, file], { stdio: ["pipe", "pipe", "inherit"] });
+  const reader = spawnProgram(process.execPath, [script, file], {
+    stdio: ["pipe", "pipe", "inherit"],
+  });
   await Promise.race([
     once(reader.stdout, "data"),
     once(reader, "exit").then(([code]) => Promise.reject(new Error(`the reader ended: ${code}`))),
