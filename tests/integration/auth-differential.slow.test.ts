@@ -246,6 +246,8 @@ async function compare(
   for (let made = 0; made < (rareOutcomes().length > 0 ? OPS_MAX : OPS);) {
     const op = ops.next();
     if (op.store !== undefined && endsEtcd(op.store)) continue;
+    // etcd would keep this compaction's hash, and return it whenever the current one is asked for.
+    if (op.store?.kind === "compact" && op.store.request.revision === 0) continue;
     if (isBefore37 && !isOfAllVersions(op)) continue;
     if (op.caller.kind === "user" && mayLogIn(sides[0], op.caller.name, prng.below(100))) {
       const login = ops.login(op.caller.name);
