@@ -11,7 +11,6 @@ export {
   fallocate,
   heldDirectories,
   lstat,
-  mkdir,
   open,
   readdir,
   rename,

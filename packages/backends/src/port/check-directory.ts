@@ -33,5 +33,5 @@ export function lastingDirectory(path: string): { readonly path: string } & Disp
   if (!heldDirectories.has(path)) return { path, [Symbol.dispose]() {} };
   checkDirectorySync(path);
   const pinned = pinDirectory(path);
-  return { path: pinned.lastingPath() ?? path, [Symbol.dispose]: () => pinned.close() };
+  return { path: pinned.lastingPath ?? path, [Symbol.dispose]: () => pinned.close() };
 }

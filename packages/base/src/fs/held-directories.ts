@@ -6,6 +6,11 @@ export interface PinnedDirectory {
   isAtItsPath(): boolean;
   /** As `isAtItsPath`, without blocking this thread. False is only a suspicion. It never rejects. */
   seemsAtItsPath(): Promise<boolean>;
+  /**
+   * A path that leads to this directory until `close`, whatever is mounted later. Absent where the
+   * system has no such paths, as on macOS. Source: proc_pid_fd(5).
+   */
+  readonly lastingPath?: string | undefined;
   close(): void;
 }
 
@@ -15,6 +20,15 @@ interface Hold {
   readonly prefix: string;
   readonly pinned: PinnedDirectory;
   lastCheck?: Promise<boolean>;
+  /** The calls in flight that use the lasting path. The directory stays open for them. */
+  calls: number;
+}
+
+/** A path, and the way to it through the innermost held directory around it, if there is one. */
+interface Route {
+  readonly path: string;
+  readonly lasting: string;
+  readonly hold?: Hold;
 }
 
 /**
@@ -25,7 +39,7 @@ export class HeldDirectories {
   readonly #holds = new Set<Hold>();
 
   hold(path: string, pinned: PinnedDirectory): Disposable {
-    const hold = { path, prefix: prefixOf(path), pinned };
+    const hold = { path, prefix: prefixOf(path), pinned, calls: 0 };
     this.#holds.add(hold);
     return { [Symbol.dispose]: () => this.#release(hold) };
   }
@@ -57,6 +71,28 @@ export class HeldDirectories {
     }
   }
 
+  /**
+   * Makes a call with paths that lead through the held directories themselves, since a volume may be
+   * mounted between a check and the call. Check the paths first. An error names the given paths.
+   */
+  async within<Result>(
+    paths: readonly string[],
+    call: (...paths: string[]) => Promise<Result>,
+  ): Promise<Result> {
+    const routes = paths.map((path) => this.#routeOf(path));
+    for (const { hold } of routes) if (hold !== undefined) hold.calls++;
+    try {
+      return await call(...routes.map(({ lasting }) => lasting));
+    } catch (error) {
+      for (const route of routes) if (route.hold !== undefined) restorePath(error, route);
+      throw error;
+    } finally {
+      for (const { hold } of routes) {
+        if (hold !== undefined && --hold.calls === 0 && !this.#holds.has(hold)) hold.pinned.close();
+      }
+    }
+  }
+
   /** Ends the holds within `path`, before the holder itself removes or renames it. Check it first. */
   vacate(path: string): void {
     for (const hold of this.#holds) if (hold.prefix.startsWith(prefixOf(path))) this.#release(hold);
@@ -68,8 +104,23 @@ export class HeldDirectories {
     return [...this.#holds].filter((hold) => prefix.startsWith(hold.prefix));
   }
 
+  #routeOf(path: string): Route {
+    const [hold] = this.#around(path).sort((a, b) => b.prefix.length - a.prefix.length);
+    if (hold?.pinned.lastingPath === undefined) return { path, lasting: path };
+    const lasting = hold.pinned.lastingPath + sep + resolve(path).slice(hold.prefix.length);
+    return { path, lasting, hold };
+  }
+
   #release(hold: Hold): void {
-    if (this.#holds.delete(hold)) hold.pinned.close();
+    if (this.#holds.delete(hold) && hold.calls === 0) hold.pinned.close();
+  }
+}
+
+function restorePath(error: unknown, { path, lasting }: Route): void {
+  const fields = error as Record<string, unknown>;
+  for (const name of ["stack", "message", "path", "dest"]) {
+    const text = fields[name];
+    if (typeof text === "string") fields[name] = text.split(lasting).join(path);
   }
 }
 

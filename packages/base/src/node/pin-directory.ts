@@ -3,20 +3,12 @@ import type { PinnedDirectory } from "../fs/held-directories.ts";
 import { systemCode } from "../system-code.ts";
 import { type Identity, identityAt } from "./io/blocking-calls.ts";
 
-export interface OpenDirectory extends PinnedDirectory {
-  /**
-   * A path that leads to this directory until `close`, whatever is mounted later. Undefined where
-   * the system has no such paths, as on macOS. Source: proc_pid_fd(5).
-   */
-  lastingPath(): string | undefined;
-}
-
 /**
  * Keeps a directory open. That keeps its inode number from being reused, and from changing, as it
  * may on an overlay or FUSE file system.
  * @throws Node's error
  */
-export function pinDirectory(path: string): OpenDirectory {
+export function pinDirectory(path: string): PinnedDirectory {
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
   /** Undefined if that is unknown, as after an IO error. */
   const isAt = (candidate: string): boolean | undefined => {
@@ -35,7 +27,7 @@ export function pinDirectory(path: string): OpenDirectory {
         (found) => isSame(found, own),
         (error: unknown) => !isAbsence(error),
       ),
-    lastingPath: () => (isAt(`${lasting}/.`) ? lasting : undefined),
+    lastingPath: isAt(`${lasting}/.`) ? lasting : undefined,
     close: () => closeSync(descriptor),
   };
 }

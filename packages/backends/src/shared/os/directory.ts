@@ -1,16 +1,16 @@
 import { dirname, join, resolve } from "node:path";
 import { systemCode } from "@kvorum/base";
-import { freeBytesAt, mkdir, open, readdir, rm, writeFile } from "@kvorum/base/node";
+import { freeBytesAt, nodeFileSystem, open, readdir, rm, writeFile } from "@kvorum/base/node";
 
 /** Creates the directory (0700) and makes its name durable; an existing one is left as it is. */
 export async function prepareDirectory(directory: string): Promise<void> {
-  const created = await mkdir(directory, { recursive: true, mode: 0o700 });
-  if (created === undefined) return;
-  // Each new directory is an entry in its parent, which must be synced.
-  const last = dirname(resolve(created));
-  for (let path = resolve(directory); path !== last; path = dirname(path)) {
-    await syncDirectory(dirname(path));
+  const missing: string[] = [];
+  for (let path = resolve(directory); !(await nodeFileSystem.stat(path)); path = dirname(path)) {
+    missing.push(path);
   }
+  await nodeFileSystem.makeDirectory(directory);
+  // Each new directory is an entry in its parent, which must be synced.
+  for (const path of missing) await syncDirectory(dirname(path));
 }
 
 /** Makes creations, renames and removals in the directory durable. */

@@ -1,6 +1,6 @@
 // The asynchronous functions of Node that a member waits for. They run in Node's thread pool, or in
 // Kvorum's own threads during `useIoThreads`. Arguments and errors are Node's either way.
-import type { BigIntStats, MakeDirectoryOptions, RmOptions, Stats, StatsFs } from "node:fs";
+import type { BigIntStats, RmOptions, Stats, StatsFs } from "node:fs";
 import promises from "node:fs/promises";
 import { promisify } from "node:util";
 import type { BrotliOptions, ZlibOptions, ZstdOptions } from "node:zlib";
@@ -53,15 +53,12 @@ export function isPoolShared(): boolean {
   return threads !== undefined;
 }
 
-export async function open(
-  path: string,
-  flags: string | number,
-  mode?: number,
-): Promise<FileHandle> {
-  await heldDirectories.check(path);
-  const owner = threads;
-  if (owner === undefined) return promises.open(path, flags, mode);
-  return new ThreadFile(owner, await inThread("node:fs", "open", [path, flags, mode]));
+export function open(path: string, flags: string | number, mode?: number): Promise<FileHandle> {
+  return heldCall<FileHandle>([path], async (at) => {
+    const owner = threads;
+    if (owner === undefined) return promises.open(at, flags, mode);
+    return new ThreadFile(owner, await inThread("node:fs", "open", [at, flags, mode]));
+  });
 }
 
 export const stat = (path: string): Promise<Stats> => fsCall("stat", path).then(asStats);
@@ -71,29 +68,30 @@ export const identityAt = (path: string): Promise<Identity> =>
 export const statfs = (path: string): Promise<StatsFs> => fsCall("statfs", path);
 export const readdir = (path: string): Promise<string[]> => fsCall("readdir", path);
 export const readFile = (path: string): Promise<Buffer> =>
-  heldCall<Uint8Array>([path], "readFile", path).then(asBuffer);
+  heldCall([path], (at) => fsCall<Uint8Array>("readFile", at)).then(asBuffer);
 export const writeFile = (path: string, bytes: Uint8Array): Promise<void> =>
-  heldCall([path], "writeFile", path, bytes);
-export const mkdir = (path: string, options: MakeDirectoryOptions): Promise<string | undefined> =>
-  heldCall([path], "mkdir", path, options);
+  heldCall([path], (at) => fsCall("writeFile", at, bytes));
+export const mkdir = (path: string, options: { readonly mode: number }): Promise<void> =>
+  heldCall([path], (at) => fsCall("mkdir", at, options));
 export const link = (from: string, to: string): Promise<void> =>
-  heldCall([from, to], "link", from, to);
+  heldCall([from, to], (...both) => fsCall("link", ...both));
 export const symlink = (target: string, to: string): Promise<void> =>
-  heldCall([to], "symlink", target, to);
+  heldCall([to], (at) => fsCall("symlink", target, at));
 export const realpath = (path: string): Promise<string> =>
   threads === undefined ? promises.realpath(path) : inThread("own", "realpath", [path]);
 
 export async function rm(path: string, options: RmOptions): Promise<void> {
   await heldDirectories.check(path);
   heldDirectories.vacate(path);
-  if (threads === undefined) return promises.rm(path, options);
-  return inThread("own", "rm", [path, options]);
+  return heldDirectories.within([path], (at) =>
+    threads === undefined ? promises.rm(at, options) : inThread("own", "rm", [at, options]),
+  );
 }
 
 export async function rename(from: string, to: string): Promise<void> {
   for (const path of [from, to]) await heldDirectories.check(path);
   for (const path of [from, to]) heldDirectories.vacate(path);
-  return fsCall("rename", from, to);
+  return heldDirectories.within([from, to], (...both) => fsCall("rename", ...both));
 }
 
 /** Allocates a file's first `sizeBytes` on the disk. Resolves to false if the system can't. */
@@ -121,11 +119,10 @@ export function zlibCall(
 /** Makes the call only if these paths still lead into the directories that are held. */
 async function heldCall<Result>(
   paths: string[],
-  name: string,
-  ...args: unknown[]
+  call: (...paths: string[]) => Promise<Result>,
 ): Promise<Result> {
   for (const path of paths) await heldDirectories.check(path);
-  return fsCall(name, ...args);
+  return heldDirectories.within(paths, call);
 }
 
 function fsCall<Result>(name: string, ...args: unknown[]): Promise<Result> {
