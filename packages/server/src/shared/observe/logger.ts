@@ -106,6 +106,8 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
       write("error", message, fields, error);
     },
     fatal: function fatal(message, fields) {
+      // The same fault may have hit an engine's library, which prints its errors without a newline.
+      for (const each of sinks) each.breakLine?.();
       write("fatal", message, fields, fatal);
     },
     close() {

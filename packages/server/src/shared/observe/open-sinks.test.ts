@@ -1,12 +1,14 @@
 import { execFileSync } from "node:child_process";
 import { closeSync, constants, openSync, readSync } from "node:fs";
 import { join } from "node:path";
+import { SimulatedClock } from "@kvorum/base";
 import { nodeClock } from "@kvorum/base/node";
 import { scratchDirectory } from "@kvorum/base/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { defaultLogging } from "../config/log-config.ts";
 import { observeLimits } from "./limits.ts";
-import { descriptorSink, openSinks } from "./open-sinks.ts";
+import { createLogger } from "./logger.ts";
+import { descriptorSink, openSinks, streamSink } from "./open-sinks.ts";
 
 test("a stalled reader is waited for once, and then gets whole lines again", () => {
   const directory = scratchDirectory("sink");
@@ -41,4 +43,15 @@ test.each([undefined, ROTATION])("a named pipe needs no reader, with rotation %j
   const read = Buffer.alloc(7);
   readSync(reader, read);
   expect(String(read)).toBe("first\nx");
+});
+
+test("a fatal line begins a line, although a library has printed half of one", () => {
+  let text = "Write error: No space left on device";
+  const tryWrite = (bytes: Buffer) => {
+    text += bytes;
+    return bytes.length;
+  };
+  const sink = streamSink({ fd: -1, tryWrite });
+  createLogger({ config: defaultLogging, clock: new SimulatedClock(), sink }).fatal("the end");
+  expect(JSON.parse(text.split("\n")[1]!)).toMatchObject({ level: "fatal", msg: "the end" });
 });

@@ -97,7 +97,10 @@ function lineSink(tryWrite: TryWrite): LogSink {
     isStalled = done < bytes.length;
     if (done > 0) isCut = bytes[done - 1] !== NEWLINE;
   };
-  return { write, close: () => {} };
+  const breakLine = (): void => {
+    isCut = true;
+  };
+  return { write, breakLine, close: () => {} };
 }
 
 /** @returns the bytes that were written */
