@@ -82,6 +82,8 @@ describe.each(cases)("a full %s under %s", (fileSystem, engine) => {
     rpc.close();
     await load.stop();
     expect(node.log()).toMatch(/^\{"level":"fatal".*(ENOSPC|no space|NO_SPACE|full).*\}$/im);
+    // On this engine the WAL fails first, and its line must not continue one of a library.
+    if (engine === "memory") expect(node.log()).toContain('\n\n{"level":"fatal"');
     // Seldom a thread of an engine dies in the exit that follows the line, once in some twenty runs.
     const { signalCode } = node.process;
     if (signalCode !== null) console.log(`${engine}: the exit ended with ${signalCode}`);

@@ -9,6 +9,7 @@ import {
   reportCrashesWithSourceLines,
   withManualPaths,
 } from "@kvorum/base/node";
+import { StorageError } from "./data-dir/storage-error.ts";
 import { boundGarbage, collectSmallHeap } from "./process/executable/bound-garbage.ts";
 import { leaveRemovedDirectory } from "./process/executable/leave-removed-directory.ts";
 import { OperatorConsole } from "./process/executable/operator-console.ts";
@@ -107,6 +108,9 @@ async function run({ config, notices }: Extract<ParseResult, { kind: "run" }>): 
   const end = (error: unknown) => {
     // A module may throw outside any call of ours, as when its connection breaks.
     const redact = redactorOf(config.backend.engine) ?? String;
+    // The disk may be failing the engine too, and LMDB prints that error without a newline.
+    if (error instanceof StorageError && ["NO_SPACE", "IO"].includes(error.code))
+      logger.breakLine();
     logger.fatal("the node can't go on", { error: redact(stackOf(error)) });
     operator.say(explainFault(redact(messageOf(error))));
     exit(1);

@@ -7,7 +7,15 @@ afterEach(() => void vi.useRealTimers());
 test("a node that hangs in its stop is eventually ended", async () => {
   vi.useFakeTimers();
   const log = vi.fn();
-  const logger = { debug: log, info: log, warn: log, error: log, fatal: log, close: vi.fn() };
+  const logger = {
+    debug: log,
+    info: log,
+    warn: log,
+    error: log,
+    fatal: log,
+    breakLine: vi.fn(),
+    close: vi.fn(),
+  };
   const exit = vi.fn();
   const notify = vi.fn(async () => {});
   const stopper = new Stopper({ logger, exit: exit as never, notify, onFault: vi.fn() });

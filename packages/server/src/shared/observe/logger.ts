@@ -31,6 +31,8 @@ export interface Logger {
 
 /** A logger that owns its outputs. */
 export interface NodeLogger extends Logger {
+  /** Begins the next line with a newline on stdout and stderr, where a line may be unfinished. */
+  breakLine(): void;
   /** Logs how many lines were left out in the last second, and closes the files. */
   close(): void;
 }
@@ -106,9 +108,10 @@ export function createLogger({ config, clock, sink }: LoggerOptions): NodeLogger
       write("error", message, fields, error);
     },
     fatal: function fatal(message, fields) {
-      // The same fault may have hit an engine's library, which prints its errors without a newline.
-      for (const each of sinks) each.breakLine?.();
       write("fatal", message, fields, fatal);
+    },
+    breakLine() {
+      for (const each of sinks) each.breakLine?.();
     },
     close() {
       sampler.flush();

@@ -45,13 +45,15 @@ test.each([undefined, ROTATION])("a named pipe needs no reader, with rotation %j
   expect(String(read)).toBe("first\nx");
 });
 
-test("a fatal line begins a line, although a library has printed half of one", () => {
+test("after a break, a line begins anew although a library has printed half of one", () => {
   let text = "Write error: No space left on device";
   const tryWrite = (bytes: Buffer) => {
     text += bytes;
     return bytes.length;
   };
   const sink = streamSink({ fd: -1, tryWrite });
-  createLogger({ config: defaultLogging, clock: new SimulatedClock(), sink }).fatal("the end");
+  const logger = createLogger({ config: defaultLogging, clock: new SimulatedClock(), sink });
+  logger.breakLine();
+  logger.fatal("the end");
   expect(JSON.parse(text.split("\n")[1]!)).toMatchObject({ level: "fatal", msg: "the end" });
 });
